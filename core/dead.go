@@ -30,7 +30,8 @@ type DeadLetter struct {
 	DiedAt int64  `json:"died_at"`
 }
 
-// EventDead keeps an event that a consumer gave up on as a dead letter.
+// EventDead keeps an event that a consumer gave up on as a dead letter. A consumer
+// without a cursor gets one, before that event.
 type EventDead struct {
 	Site, Consumer string
 	Seq            int64
@@ -99,6 +100,13 @@ func runEventDead(s *step, args []string) (command.Reply, error) {
 	if len(events) == 0 || events[0].Seq != seq {
 		return command.Reply{}, fail(CodeNotFound, "site %q has no event %d", site.ID, seq)
 	}
+	if _, known, err := ConsumerCursor(s.Tx, site.ID, consumer); err != nil {
+		return command.Reply{}, err
+	} else if !known { // by its cursor a consumer's dead letters are found when their time is over
+		if err := s.setCursor(site.ID, consumer, seq-1); err != nil {
+			return command.Reply{}, err
+		}
+	}
 	return command.OK, s.keepDead([]byte(keyDead(site.ID, consumer)), &events[0], args[4])
 }
 
@@ -128,16 +136,12 @@ func outdatedDead(tx *keyspace.Tx, site string, now int64) (keys [][]byte, at in
 		return nil, 0, err
 	}
 	at = outdated(now, r.Events)
-	prefix := keyDead(site, "")
-	var all [][]byte
-	tx.EachKey([]byte(prefix), func(key []byte, _ keyspace.Type) bool {
-		if !strings.HasPrefix(string(key), prefix) {
-			return false
-		}
-		all = append(all, append([]byte(nil), key...))
-		return true
-	})
-	for _, key := range all {
+	consumers, err := Consumers(tx, site)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, c := range consumers {
+		key := []byte(keyDead(site, c.Consumer))
 		info, _, err := tx.XInfo(key)
 		if err != nil {
 			return nil, 0, err

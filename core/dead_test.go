@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/storage"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func TestDeadLettersOutliveTheirEvents(t *testing.T) {
@@ -55,5 +57,33 @@ func TestOldDeadLettersGoFirst(t *testing.T) {
 	letters, err := core.DeadLetters(w.View(), "shop", "webhook.crm", 2*kept)
 	if err != nil || len(letters) != kept || letters[0].Reason != fmt.Sprint(kept+2) || letters[kept-1].Reason != "3" {
 		t.Errorf("%d letters, %v", len(letters), err)
+	}
+}
+
+// walks is a table that notes where walks begin.
+type walks struct {
+	storage.Reader
+	from []string
+}
+
+func (w *walks) Ascend(from, to []byte, fn func(key, value []byte) bool) {
+	w.from = append(w.from, string(from))
+	w.Reader.Ascend(from, to, fn)
+}
+
+// The leader looks every second, and writers wait for him. A walk over keys, however
+// short, has the table sort all that anybody has written since the last one.
+func TestLookingForWhatIsDueWalksOverNoKeys(t *testing.T) {
+	w := newWorld(t)
+	w.visitor("vera")
+	w.ok(core.EventDead{Site: "shop", Consumer: "webhook.crm", Seq: 1, Reason: "HTTP 500"}.Args())
+	rows := &walks{Reader: &w.State.Rows}
+	if due, err := core.Due(keyspace.NewReader(rows, w.Now()), w.Now()); due || err != nil {
+		t.Fatal(due, err)
+	}
+	for _, from := range rows.from {
+		if !strings.Contains(keyspace.InOrder, from[:1]) {
+			t.Errorf("a walk from %q, over rows that are not kept in order", from)
+		}
 	}
 }

@@ -70,8 +70,13 @@ func runEventAck(s *step, args []string) (command.Reply, error) {
 	if at, ok, err := ConsumerCursor(s.Tx, site.ID, consumer); err != nil || ok && at.Seq >= seq {
 		return command.OK, err
 	}
-	_, err = s.HSet([]byte(keyConsumers(site.ID)), []byte(consumer), []byte(toJSON(Cursor{Seq: seq, At: s.Now})))
-	return command.OK, err
+	return command.OK, s.setCursor(site.ID, consumer, seq)
+}
+
+// setCursor notes that a consumer has done with the events up to seq.
+func (s *step) setCursor(site, consumer string, seq int64) error {
+	_, err := s.HSet([]byte(keyConsumers(site)), []byte(consumer), []byte(toJSON(Cursor{Seq: seq, At: s.Now})))
+	return err
 }
 
 // runEventForget is EVENT.FORGET. The dead letters go too.

@@ -378,7 +378,21 @@ func (r *run) readShort(items []item) (n int, err error) {
 	return r.ran, err
 }
 
+// expect has the keys of the next reads fetched together, if they are several.
+func expect(tx *keyspace.Tx, items []item) {
+	if len(items) < 2 {
+		return
+	}
+	for i := range items[:min(len(items), viewReads)] {
+		if it := &items[i]; len(it.args) > 1 {
+			tx.Expect(it.db, it.args[1]) // most commands name a key there, or the only one
+		}
+	}
+	tx.Fetch()
+}
+
 func (r *run) readViewed(tx *keyspace.Tx) error {
+	expect(tx, r.reading)
 	entered := r.s.server.stopwatch()
 	began := entered
 	var found keyspace.Tally

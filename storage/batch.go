@@ -20,8 +20,6 @@ type Batch struct {
 	rooms []roomChange
 	noted [RoomCount]bool
 	given int64 // see Given
-
-	fetched byte // see fetch
 }
 
 type roomChange struct {

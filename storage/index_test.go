@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"unsafe"
 )
@@ -110,7 +111,7 @@ func TestExpectingRowsChangesNothing(t *testing.T) {
 	index := uint64(0)
 	write := func(from, n int) {
 		b := db.Begin()
-		b.Expect(expected)
+		b.Expect(slices.Clone(expected))
 		for i := from; i < from+n; i++ {
 			switch i % 3 {
 			case 0:
@@ -121,7 +122,7 @@ func TestExpectingRowsChangesNothing(t *testing.T) {
 				b.Delete(key(i))
 			}
 		}
-		b.Expect(expected)
+		b.Expect(slices.Clone(expected))
 		for i := range expected {
 			value, ok := b.Get(key(i))
 			want := ""

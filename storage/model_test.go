@@ -511,6 +511,13 @@ func (m *machine) find(t *rapid.T, r Reader, want map[string]string) {
 	for n := range 24 {
 		keys = append(keys, runKey(max(m.objects-n/8, 0), n%8))
 	}
+	if f, ok := r.(Fetcher); ok {
+		var expected [][]byte
+		for _, key := range keys {
+			expected = append(expected, []byte(key))
+		}
+		f.Expect(expected)
+	}
 	for _, key := range keys {
 		got, ok := r.Get([]byte(key))
 		if v, there := want[key]; ok != there || string(got) != v {

@@ -42,11 +42,16 @@ func newRecent(kinds string, budget int64) *recent {
 	return x
 }
 
-// at gives what is kept at a slot's place.
-func (x *recent) at(slot uint64) (key, value []byte) {
+// from gives a piece from a slot's place on.
+func (x *recent) from(slot uint64) []byte {
 	const inPiece = recentPiece / recentAlign
 	place := uint32(slot) - 1
-	b := x.pieces[place/inPiece][place%inPiece*recentAlign:]
+	return x.pieces[place/inPiece][place%inPiece*recentAlign:]
+}
+
+// at gives what is kept at a slot's place.
+func (x *recent) at(slot uint64) (key, value []byte) {
+	b := x.from(slot)
 	k, v := int(binary.LittleEndian.Uint16(b)), int(binary.LittleEndian.Uint32(b[2:]))
 	return b[recentHeader : recentHeader+k], b[recentHeader+k : recentHeader+k+v : recentHeader+k+v]
 }

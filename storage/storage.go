@@ -49,6 +49,13 @@ type Hurried interface {
 	DescendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool)
 }
 
+// Fetcher is a Reader that finds rows sooner which it was told of.
+type Fetcher interface {
+	// Expect tells of rows that will be asked for soon, so that they can be fetched at
+	// the same time. It changes no row and keeps no key, but writes over the list.
+	Expect(keys [][]byte)
+}
+
 // Counter is a Reader that may know how many rows lie in a range without passing
 // all of them. ok is false if it does not: then a Walk after that which asks the
 // same will, and passes all rows once, and later whoever reads in a View.
@@ -72,9 +79,6 @@ type Writer interface {
 	// their keys begin with a byte and an object's id of 8 bytes, of which there
 	// is no row and never was one.
 	SetRun(rows []Row)
-	// Expect tells of rows that will be asked for soon, so that they can be fetched at
-	// the same time. It changes nothing, and keys may be used again afterwards.
-	Expect(keys [][]byte)
 	// Look is Ascend, but what fn gets dies with the batch. It is for who makes
 	// other rows of what there is.
 	Look(from, to []byte, fn func(key, value []byte) bool)

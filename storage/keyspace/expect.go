@@ -1,5 +1,7 @@
 package keyspace
 
+import "github.com/parlorchat/parlor/storage"
+
 // expected are keys that commands will ask for soon, as rows of the table.
 type expected struct {
 	bytes []byte // one row's key after the other
@@ -9,6 +11,9 @@ type expected struct {
 
 // Expect notes that commands will soon ask for a key, for Fetch. It changes nothing.
 func (t *Tx) Expect(db uint8, key []byte) {
+	if len(key) > MaxKey {
+		return // it is none, and its copy would stay
+	}
 	e := &t.expected
 	e.bytes = append(t.roomPrefix(e.bytes, rowMeta, slotOf(db, key)), key...)
 	e.ends = append(e.ends, len(e.bytes))
@@ -23,6 +28,8 @@ func (t *Tx) Fetch() {
 		e.rows = append(e.rows, e.bytes[begin:end])
 		begin = end
 	}
-	t.w.Expect(e.rows)
+	if table, ok := t.rows.(storage.Fetcher); ok {
+		table.Expect(e.rows)
+	}
 	e.bytes, e.ends, e.rows = e.bytes[:0], e.ends[:0], e.rows[:0]
 }

@@ -20,7 +20,6 @@ func (w *trial) Set(_, _ []byte)                                       { w.chang
 func (w *trial) Delete([]byte)                                         { w.change() }
 func (w *trial) SetRun([]storage.Row)                                  { w.change() }
 func (w *trial) SetRoom(int, storage.Room)                             { w.change() }
-func (w *trial) Expect([][]byte)                                       {}
 func (w *trial) Look(from, to []byte, fn func(key, value []byte) bool) { w.Ascend(from, to, fn) }
 
 // Try calls fn, which writes to w. It is ended where it would change something,

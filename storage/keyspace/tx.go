@@ -114,7 +114,7 @@ type Tx struct {
 	tally    Tally              // readers
 	counted  *object            // readers: that the tally has last
 	limit    limited            // readers: see Within
-	expected expected           // writers: see Expect
+	expected expected           // see Expect
 	lapsed   int64              // writers: see Lapsed
 	touched  []string
 
@@ -134,7 +134,7 @@ func NewReader(rows storage.Reader, now int64) *Tx {
 // read-only window as NewReader would, and uses its memory again.
 func (t *Tx) RenewReader(rows storage.Reader, now int64) {
 	row := t.first.row[:0]
-	*t = Tx{rows: rows, now: now, buf: t.buf[:0]}
+	*t = Tx{rows: rows, now: now, buf: t.buf[:0], expected: t.expected}
 	t.first.row = row
 }
 

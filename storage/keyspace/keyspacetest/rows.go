@@ -44,9 +44,6 @@ func (r *Rows) SetRun(rows []storage.Row) {
 	}
 }
 
-// Expect does nothing.
-func (r *Rows) Expect([][]byte) {}
-
 // Look is Ascend.
 func (r *Rows) Look(from, to []byte, fn func(key, value []byte) bool) { r.Ascend(from, to, fn) }
 

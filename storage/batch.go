@@ -1,6 +1,10 @@
 package storage
 
-import "go.etcd.io/bbolt"
+import (
+	"slices"
+
+	"go.etcd.io/bbolt"
+)
 
 // Limits of a row, in bytes. They are those of the data file, where a sum follows
 // each value.
@@ -91,6 +95,28 @@ func (b *Batch) Delete(key []byte) {
 		panic("storage: key outside of its limits")
 	}
 	b.put(row{key: key})
+}
+
+// Change implements Writer.
+func (b *Batch) Change(rows []Row) {
+	b.undo = slices.Grow(b.undo, len(rows)+len(rows)/8) // what comes after them must not move them all
+	if len(rows) >= b.db.active.manyRows {
+		defer b.db.active.shelf(rows[0].Key).flood()()
+	}
+	var keys [fetchStep][]byte
+	for some := range slices.Chunk(rows, fetchStep) {
+		for i := range some {
+			keys[i] = some[i].Key
+		}
+		b.db.active.fetch(keys[:len(some)], true)
+		for _, r := range some {
+			if r.Value == nil {
+				b.Delete(r.Key)
+			} else {
+				b.Set(r.Key, r.Value)
+			}
+		}
+	}
 }
 
 // Given is how many bytes of rows were set or deleted since Begin, whether that

@@ -225,7 +225,7 @@ func (m *machine) Batch(t *rapid.T) {
 	var marks []Mark
 	var saved []map[string]string
 	for range rapid.IntRange(0, 30).Draw(t, "changes") {
-		switch k := m.keyOf.Draw(t, "key"); rapid.IntRange(0, 11).Draw(t, "what") {
+		switch k := m.keyOf.Draw(t, "key"); rapid.IntRange(0, 12).Draw(t, "what") {
 		case 0, 1, 2, 3, 4:
 			v := m.valueOf.Draw(t, "value")
 			b.Set([]byte(k), []byte(v))
@@ -254,6 +254,8 @@ func (m *machine) Batch(t *rapid.T) {
 			}
 		case 11:
 			read(t, b, rows)
+		case 12:
+			b.Change(m.changes(t, rows))
 		}
 	}
 	read(t, b, rows)
@@ -264,6 +266,20 @@ func (m *machine) Batch(t *rapid.T) {
 	ended = true
 	b.Commit(State{Index: m.index, Term: 1, Clock: int64(m.index)})
 	m.rows = rows
+}
+
+// changes draws rows to set and to delete, and does so in rows.
+func (m *machine) changes(t *rapid.T, rows map[string]string) (all []Row) {
+	for _, k := range rapid.SliceOfN(m.keyOf, 0, 12).Draw(t, "keys") {
+		r := Row{Key: []byte(k)}
+		delete(rows, k)
+		if rapid.Bool().Draw(t, "set") {
+			rows[k] = m.valueOf.Draw(t, "value")
+			r.Value = []byte(rows[k])
+		}
+		all = append(all, r)
+	}
+	return all
 }
 
 // order brings some of what was written in order, and perhaps the rest after it, as

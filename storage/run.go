@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// Row is a row that is set together with others, see Writer.SetRun.
+// Row is a row that is set together with others, see Writer.SetRun and Writer.Change.
 type Row struct{ Key, Value []byte }
 
 // run is the rows of one kind of a new object, in order. It spares each of them

@@ -33,6 +33,7 @@ type shelf struct {
 	searches int                // see find
 	byKey    map[string]*change // see find: the last change of each row in recent; nil: it was not made
 	draining bool               // writers bring changes in order
+	flooded  bool               // see flood
 	idle     int                // times that they began to since somebody read in order
 	// asked counts reads in order. Copies share it: who reads in a copy soon
 	// reads in the next one.
@@ -106,7 +107,7 @@ func (s *shelf) put(c change, last uint64) (number uint64) {
 	number = s.first + uint64(s.recent.n)
 	s.recent.add(c)
 	switch n := s.recent.n; {
-	case n < fewRecent:
+	case n < fewRecent, s.flooded:
 		s.draining = false
 	case !s.draining:
 		s.draining = n >= 2*s.rows || s.inDemand(n)
@@ -115,6 +116,16 @@ func (s *shelf) put(c change, last uint64) (number uint64) {
 		s.fill(drainStep)
 	}
 	return number
+}
+
+// flood is for a writer of thousands of changes at a time. They are brought in order
+// all together when he is done, which takes a fraction of what it does a few at a time.
+func (s *shelf) flood() (done func()) {
+	s.flooded = true
+	return func() {
+		s.flooded = false
+		s.fill(s.recent.n)
+	}
 }
 
 // inDemand says whether so many writes are too many to be left to the next who

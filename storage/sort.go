@@ -23,11 +23,15 @@ type ticket struct {
 // have the same head.
 func (l *changes) inOrder() []ticket {
 	order := make([]ticket, l.n)
+	sorted := true // as they are that were made in a walk, or added to one list or stream
 	for i := range order {
 		order[i].n = i
+		sorted = sorted && (i == 0 || bytes.Compare(l.at(i-1).key, l.at(i).key) <= 0)
 	}
-	s := sorter{changes: l}
-	s.sort(order, 0)
+	if !sorted {
+		s := sorter{changes: l}
+		s.sort(order, 0)
+	}
 	return order
 }
 

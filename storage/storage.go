@@ -75,6 +75,9 @@ type Writer interface {
 	Reader
 	Set(key, value []byte)
 	Delete(key []byte)
+	// Change is Set for each of the rows, in turn, and Delete for those whose value
+	// is nil. Many of one kind take less time so.
+	Change(rows []Row)
 	// SetRun sets many rows at little cost. They come in ascending order, and
 	// their keys begin with a byte and an object's id of 8 bytes, of which there
 	// is no row and never was one.

@@ -18,16 +18,12 @@ const manyElements = 256
 
 // maker gathers the rows of one kind of a new object, in order.
 type maker struct {
-	t     *Tx
-	o     *object
-	n     int // how many there will be, about
-	rows  []storage.Row
-	chunk []byte
+	t      *Tx
+	o      *object
+	n      int // how many there will be, about
+	rows   []storage.Row
+	copies rowCopies
 }
-
-// chunkSize is how many bytes of rows share their memory: what is read from one
-// row and kept elsewhere keeps so much alive.
-const chunkSize = 32 << 10
 
 func (t *Tx) maker(o *object, n int) *maker {
 	return &maker{t: t, o: o, n: n}
@@ -36,16 +32,10 @@ func (t *Tx) maker(o *object, n int) *maker {
 // add puts a row behind those there are. Neither key nor value is kept.
 func (m *maker) add(key, value []byte) {
 	m.o.sum = m.o.sum.Add(storage.RowHash(key, value))
-	n, size := len(key), len(key)+len(value)
-	if size > cap(m.chunk)-len(m.chunk) {
-		m.chunk = make([]byte, 0, max(size, chunkSize))
-	}
 	if m.rows == nil {
 		m.rows = make([]storage.Row, 0, m.n)
 	}
-	at := len(m.chunk)
-	m.chunk = append(append(m.chunk, key...), value...)
-	m.rows = append(m.rows, storage.Row{Key: m.chunk[at : at+n : at+n], Value: m.chunk[at+n : at+size : at+size]})
+	m.rows = append(m.rows, m.copies.of(key, value))
 }
 
 // lay writes the rows. The object must not have had any of their kind.

@@ -80,7 +80,11 @@ func (g *StreamGroup) pendingRow(b []byte, id StreamID) []byte {
 }
 
 func (g *StreamGroup) pendingOfRow(b, consumer []byte, id StreamID) []byte {
-	return appendStreamID(appendName(g.row(b, kindPendingOf), consumer), id)
+	return appendStreamID(g.pendingOfPrefix(b, consumer), id)
+}
+
+func (g *StreamGroup) pendingOfPrefix(b, consumer []byte) []byte {
+	return appendName(g.row(b, kindPendingOf), consumer)
 }
 
 // XGroup opens a consumer group; nil if there is no such stream or group.
@@ -152,25 +156,16 @@ func (t *Tx) XGroupDestroy(key, group []byte) (bool, error) {
 		return false, err
 	}
 	o := g.o
+	e := t.edit(o, 1+g.members+2*g.pending)
+	e.drop(groupRow(nil, o.id, group), g.stored)
 	for _, kind := range []byte{kindConsumer, kindPending, kindPendingOf} {
-		g.dropAll(g.row(nil, kind))
+		e.dropAll(g.row(nil, kind))
 	}
-	t.dropRow(o, groupRow(nil, o.id, group), g.stored)
+	e.apply()
 	o.groups--
 	t.saveAside(o)
 	t.touch(key)
 	return true, nil
-}
-
-func (g *StreamGroup) dropAll(prefix []byte) {
-	rows := make([]storage.Row, 0, g.pending)
-	g.t.look(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
-		rows = append(rows, storage.Row{Key: k, Value: v})
-		return true
-	})
-	for _, r := range rows {
-		g.t.dropRow(g.o, r.Key, r.Value)
-	}
 }
 
 // XEachGroup walks the consumer groups of a stream in order of their names.
@@ -281,18 +276,37 @@ func (g *StreamGroup) Leave(name []byte) (pending int64) {
 	if c == nil {
 		return 0
 	}
-	var ids []StreamID
-	g.EachPending(name, StreamID{}, MaxStreamID, func(p Pending) bool {
-		ids = append(ids, p.ID)
-		return true
-	})
-	for _, id := range ids {
-		g.Ack(id)
-	}
-	c.dead = true
+	e := g.t.edit(g.o, 2*c.Pending)
+	g.eachPendingRow(c, e.drop)
+	e.dropAll(g.pendingOfPrefix(nil, name))
+	e.apply()
+	pending, c.Pending, c.dead = c.Pending, 0, true
+	g.pending -= pending
 	g.members--
 	g.changed = true
-	return int64(len(ids))
+	return pending
+}
+
+// lookUpCost is how many rows a walk passes in the time of one look-up.
+const lookUpCost = 8
+
+// eachPendingRow calls fn with the group's rows of the entries that a consumer has. It
+// must keep neither key nor value.
+func (g *StreamGroup) eachPendingRow(c *consumer, fn func(key, value []byte)) {
+	all := g.row(nil, kindPending)
+	if c.Pending*lookUpCost > g.pending {
+		g.t.look(all, storage.EndOf(all), func(k, v []byte) bool {
+			if bytes.Equal(decodePending(StreamID{}, v).Consumer, c.Name) {
+				fn(k, v)
+			}
+			return true
+		})
+		return
+	}
+	g.EachPending(c.Name, StreamID{}, MaxStreamID, func(p Pending) bool {
+		fn(appendStreamID(all, p.ID), p.encode())
+		return true
+	})
 }
 
 // Lookup gives a pending entry.
@@ -307,6 +321,11 @@ func (g *StreamGroup) Lookup(id StreamID) (Pending, bool) {
 func decodePending(id StreamID, v []byte) Pending {
 	be := binary.BigEndian
 	return Pending{ID: id, Delivered: int64(be.Uint64(v)), Count: be.Uint64(v[8:]), Consumer: v[16:]}
+}
+
+func (p Pending) encode() []byte {
+	v := binary.BigEndian.AppendUint64(make([]byte, 0, 16+len(p.Consumer)), uint64(p.Delivered))
+	return append(binary.BigEndian.AppendUint64(v, p.Count), p.Consumer...)
 }
 
 // Give makes an entry pending, or changes who has it, when and how often it
@@ -328,9 +347,7 @@ func (g *StreamGroup) Give(p Pending) {
 		c.Pending++
 		g.t.putRow(g.o, g.pendingOfRow(nil, p.Consumer, p.ID), nil, false, nil)
 	}
-	v := binary.BigEndian.AppendUint64(make([]byte, 0, 16+len(p.Consumer)), uint64(p.Delivered))
-	v = append(binary.BigEndian.AppendUint64(v, p.Count), p.Consumer...)
-	g.t.putRow(g.o, row, old, had, v)
+	g.t.putRow(g.o, row, old, had, p.encode())
 	g.changed = true
 }
 

@@ -257,10 +257,7 @@ func (o *object) forgetRows() {
 
 func (t *Tx) dropRange(o *object, from, n int64) {
 	defer t.Borrow()()
-	for i, e := range t.slice(o, from, n) {
-		t.buf = listRow(t.buf[:0], o.id, o.firstRow+uint64(from)+uint64(i))
-		t.dropRow(o, t.buf, e)
-	}
+	t.moveRows(o, o.firstRow+uint64(from), t.slice(o, from, n), o.firstRow+uint64(from), nil)
 }
 
 // unspillList takes a list that has become small back into the meta row.
@@ -352,6 +349,7 @@ func (t *Tx) LInsert(key []byte, behind bool, pivot, element []byte) (length int
 	if err != nil || o.typ == None {
 		return 0, err
 	}
+	defer t.Borrow()()
 	at, found := int64(0), false
 	t.lwalk(o, 0, o.count, false, func(e []byte) bool {
 		found = bytes.Equal(e, pivot)
@@ -380,20 +378,18 @@ func (t *Tx) LRem(key, element []byte, limit int64, right bool) (removed int64, 
 	if err != nil || o.typ == None {
 		return 0, err
 	}
-	var at []int64 // offsets of what goes, as found
-	i := int64(0)
+	defer t.Borrow()()
+	var i, first, last int64 // offsets, from the end that the walk begins at
 	t.lwalk(o, 0, o.count, right, func(e []byte) bool {
 		if bytes.Equal(e, element) {
-			if right {
-				at = append(at, o.count-1-i)
-			} else {
-				at = append(at, i)
+			if removed++; removed == 1 {
+				first = i
 			}
+			last = i
 		}
 		i++
-		return limit == 0 || int64(len(at)) < limit
+		return limit == 0 || removed < limit
 	})
-	removed = int64(len(at))
 	switch removed {
 	case 0:
 		return 0, nil
@@ -401,23 +397,10 @@ func (t *Tx) LRem(key, element []byte, limit int64, right bool) (removed int64, 
 		t.remove(o)
 		return removed, nil
 	}
-	first, last := at[0], at[len(at)-1]
 	if right {
-		first, last = last, first
+		first, last = o.count-1-last, o.count-1-first
 	}
-	var stay [][]byte // of those between the first and the last that go
-	gone := make(map[int64]bool, len(at))
-	for _, i := range at {
-		gone[i] = true
-	}
-	i = first
-	t.lwalk(o, first, last-first+1, false, func(e []byte) bool {
-		if !gone[i] {
-			stay = append(stay, e)
-		}
-		i++
-		return true
-	})
+	stay := slices.DeleteFunc(t.slice(o, first, last-first+1), func(e []byte) bool { return bytes.Equal(e, element) })
 	if err := t.splice(o, first, last-first+1, stay); err != nil {
 		return 0, err
 	}
@@ -459,7 +442,9 @@ func (t *Tx) splice(o *object, at, n int64, with [][]byte) error {
 // moveRows puts elements at an index where others stood at an index.
 func (t *Tx) moveRows(o *object, oldAt uint64, old [][]byte, newAt uint64, elements [][]byte) {
 	end := max(oldAt+uint64(len(old)), newAt+uint64(len(elements)))
-	for i := min(oldAt, newAt); i < end; i++ {
+	begin := min(oldAt, newAt)
+	e := t.edit(o, int64(end-begin))
+	for i := begin; i < end; i++ {
 		var was []byte
 		had := i >= oldAt && i-oldAt < uint64(len(old))
 		if had {
@@ -467,11 +452,12 @@ func (t *Tx) moveRows(o *object, oldAt uint64, old [][]byte, newAt uint64, eleme
 		}
 		t.buf = listRow(t.buf[:0], o.id, i)
 		if i >= newAt && i-newAt < uint64(len(elements)) {
-			t.putRow(o, t.buf, was, had, elements[i-newAt])
+			e.put(t.buf, was, had, elements[i-newAt])
 		} else if had {
-			t.dropRow(o, t.buf, was)
+			e.drop(t.buf, was)
 		}
 	}
+	e.apply()
 }
 
 // LTrim removes all elements but n from an offset on.

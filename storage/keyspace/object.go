@@ -397,14 +397,23 @@ func rowsOf(typ Type) []byte {
 // putRow sets a row of an object's own; old is its value before, if it had one.
 // Neither key nor value is kept.
 func (t *Tx) putRow(o *object, key, old []byte, had bool, value []byte) {
+	if o.sumUp(key, old, had, value) {
+		var one rowCopies
+		r := one.of(key, value)
+		t.w.Set(r.Key, r.Value)
+	}
+}
+
+// sumUp takes a row's new value into the object's sum, and says whether it is another.
+func (o *object) sumUp(key, old []byte, had bool, value []byte) (changed bool) {
 	if had {
 		if bytes.Equal(old, value) {
-			return
+			return false
 		}
 		o.sum = o.sum.Sub(storage.RowHash(key, old))
 	}
 	o.sum = o.sum.Add(storage.RowHash(key, value))
-	t.w.Set(bytes.Clone(key), bytes.Clone(value))
+	return true
 }
 
 // dropRow deletes a row of an object's own.

@@ -324,38 +324,40 @@ func (t *Tx) xtrim(key []byte, limit int, doomed func(id StreamID, left int64) b
 		return 0, err
 	}
 	defer t.Borrow()()
-	type row struct{ key, value []byte }
-	var rows []row
-	all := o.count
-	t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, v []byte) bool {
-		if (limit > 0 && removed >= int64(limit)) || !doomed(id, all-removed) {
+	var first StreamID // of those that stay
+	t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, _ []byte) bool {
+		if (limit > 0 && removed >= int64(limit)) || !doomed(id, o.count-removed) {
+			first = id
 			return false
 		}
 		removed++
-		if removed > 100 && all-removed < 2*removed && o.groups == 0 {
-			rows = nil // most go: what stays is made anew
-		} else {
-			rows = append(rows, row{entryRow(nil, o.id, id), v})
-		}
 		return true
 	})
-	switch {
+	switch stay := o.count - removed; {
 	case removed == 0:
 		return 0, nil
-	case rows == nil:
-		if err := t.keepEntries(o, all-removed); err != nil {
+	case removed > 100 && stay < 2*removed && o.groups == 0: // most go: what stays is made anew
+		if err := t.keepEntries(o, stay); err != nil {
 			return 0, err
 		}
 	default:
-		for _, r := range rows {
-			t.dropRow(o, r.key, r.value)
-			o.count--
-		}
-		// XTRIM does not raise the highest deleted id, as in Redis.
-		t.findFirst(o)
+		t.dropEntries(o, removed)
+		o.first, o.count = first, stay // XTRIM does not raise the highest deleted id, as in Redis
 	}
 	t.save(o)
 	return removed, nil
+}
+
+// dropEntries drops the rows of the first n entries, of one at least.
+func (t *Tx) dropEntries(o *object, n int64) {
+	e := t.edit(o, n)
+	t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, v []byte) bool {
+		t.buf = entryRow(t.buf[:0], o.id, id)
+		e.drop(t.buf, v)
+		n--
+		return n > 0
+	})
+	e.apply()
 }
 
 // keepEntries leaves the last n entries of a stream without groups, in time

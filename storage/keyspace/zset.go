@@ -242,17 +242,19 @@ func (t *Tx) ZRemNeighbours(key []byte, members []Scored) (removed int64, err er
 		return t.leaveScored(o, stay)
 	}
 	var score [8]byte
+	e := t.edit(o, 2*int64(len(members)))
 	for _, m := range members {
 		if !o.apart {
 			t.zrem(o, m.Member)
 			continue
 		}
 		t.buf = memberRow(t.buf[:0], o.id, m.Member)
-		t.dropRow(o, t.buf, appendScore(score[:0], m.Score))
+		e.drop(t.buf, appendScore(score[:0], m.Score))
 		t.buf = scoreRow(t.buf[:0], o.id, m.Score, m.Member)
-		t.dropRow(o, t.buf, nil)
+		e.drop(t.buf, nil)
 		o.count--
 	}
+	e.apply()
 	t.unspillZSet(o)
 	t.save(o)
 	return int64(len(members)), nil

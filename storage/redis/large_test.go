@@ -128,6 +128,10 @@ func TestLargeKeys(t *testing.T) {
 			l.do("XREADGROUP", "GROUP", "g", "c", "COUNT", "10000", "STREAMS", key, ">")
 		}
 	}
+	kinds["group of two"] = func(key string) {
+		kinds["group"](key)
+		l.do("XAUTOCLAIM", key, "g", "other", "0", strconv.Itoa(n/2-50), "COUNT", "100", "JUSTID")
+	}
 	size := int64(n * len(name(0))) // of the string
 	half, most := strconv.Itoa(n/2), strconv.Itoa(n-10)
 	for _, c := range []struct {
@@ -145,6 +149,7 @@ func TestLargeKeys(t *testing.T) {
 		{"string", 1, []string{"DEL", "k"}}, {"string", 0, []string{"SETBIT", "k", "8", "1"}}, {"string", size + 3, []string{"APPEND", "k", "end"}}, {"string", size, []string{"SETRANGE", "k", "100", "new"}}, {"string", 0, []string{"BITFIELD", "k", "INCRBY", "u8", "#100", "1"}}, {"string", size, []string{"STRLEN", "k"}}, {"string", 0, []string{"GETRANGE", "k", "-100", "-1"}}, {"string", 1, []string{"GETBIT", "k", "9"}}, {"string", 1, []string{"COPY", "k", "to"}}, {"string", 0, []string{"RENAME", "k", "to"}}, {"string", 0, []string{"GET", "k"}}, {"string", size, []string{"BITOP", "AND", "to", "k", "k"}},
 		{"stream", 1, []string{"DEL", "k"}}, {"stream", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}}, {"stream", int64(n), []string{"XTRIM", "k", "MAXLEN", "0"}}, {"stream", 0, []string{"XADD", "k", "MAXLEN", "10", "*", "f", "v"}},
 		{"group", 1, []string{"XGROUP", "DESTROY", "k", "g"}}, {"group", int64(n), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}},
+		{"group of two", int64(n - 100), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group of two", 100, []string{"XGROUP", "DELCONSUMER", "k", "g", "other"}},
 	} {
 		if kinds[c.kind] == nil {
 			t.Fatal(c.kind)

@@ -37,6 +37,17 @@ func (r *Rows) Set(key, value []byte) {
 	r.undo = append(r.undo, change{string(key), old, had})
 }
 
+// Change sets rows, and removes those without a value.
+func (r *Rows) Change(rows []storage.Row) {
+	for _, w := range rows {
+		if w.Value == nil {
+			r.Delete(w.Key)
+		} else {
+			r.Set(w.Key, w.Value)
+		}
+	}
+}
+
 // SetRun sets rows.
 func (r *Rows) SetRun(rows []storage.Row) {
 	for _, w := range rows {

@@ -74,7 +74,7 @@ func (n *Node) openTable() (err error) {
 	n.db, err = storage.Open(dir, storage.Options{
 		ClusterID: n.id.ClusterID, Fatal: n.tableFailed, Logger: n.log,
 		OverlayBudget: n.opt.Limits.OverlayBytes, OverlayHard: n.opt.Limits.OverlayHard,
-		LookedUp: keyspace.LookedUp, InOrder: keyspace.InOrder, StreamRate: streamRate,
+		LookedUp: keyspace.LookedUp, InOrder: keyspace.InOrder, Appended: keyspace.Appended, StreamRate: streamRate,
 		Disk: folder.TableDisk(n.opt.disk, dir),
 	})
 	return err

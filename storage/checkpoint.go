@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -18,8 +19,14 @@ var (
 	ErrCheckpointOpen = errors.New("a checkpoint is being written")
 )
 
-// fillPercent of pages: rows come sorted, and most are appended.
-const fillPercent = 0.9
+// How full a page is left that has run over.
+const (
+	// fillPercent is for rows that come many together, or behind the others.
+	fillPercent = 0.9
+	// fillScattered is for rows that come anywhere. With fillPercent such a page would
+	// soon run over again, and leave a nearly empty one beside it each time.
+	fillScattered = 0.55
+)
 
 // Checkpoint is the table as it was at a Freeze, to be written to the data
 // file.
@@ -309,19 +316,25 @@ func (w *writing) step(rows []row) (n int, err error) {
 	return n, nil
 }
 
-// replacedShare of the room that is left may be taken by pages that a checkpoint has
-// replaced.
-const replacedShare = 4
+// Pages that a checkpoint has replaced may be as many as replacedSteps transactions write,
+// and take replacedShare of the room that is left.
+const (
+	replacedSteps = 8
+	replacedShare = 4
+)
 
 // useAgain has the next transactions write over pages that those before have replaced,
-// if these take much of the room that is left: readers look at the file as it is now,
-// through the frozen rows, which hide what is there of them. A few deleted rows on each
-// page would take as much room as the whole table otherwise. Streams wait meanwhile:
-// they are of a whole checkpoint.
+// if these are many: readers look at the file as it is now, through the frozen rows,
+// which hide what is there of them. A few rows on each page would take as much room as
+// the whole table otherwise, and each transaction would sort a list of all these pages.
+// Streams wait meanwhile: they are of a whole checkpoint.
 func (w *writing) useAgain() error {
 	s, size := w.file.bolt.Stats(), w.file.bolt.Info().PageSize
-	d := w.db.opt.Disk()
-	if d.Total == 0 || int64(s.PendingPageN*size) < (d.Free+int64(s.FreePageN*size))/replacedShare {
+	most := int64(replacedSteps * w.db.opt.steps.pages * size)
+	if d := w.db.opt.Disk(); d.Total > 0 {
+		most = min(most, (d.Free+int64(s.FreePageN*size))/replacedShare)
+	}
+	if int64(s.PendingPageN*size) < most {
 		return nil
 	}
 	return w.db.refresh()
@@ -374,7 +387,23 @@ func (w *writing) put(tx *bbolt.Tx, rows []row, pages int) (n int, err error) {
 		}
 	}
 	w.memory = into.memory
+	if stats := tx.Stats(); w.scattered(rows[:n], stats.GetNodeCount()) {
+		into.bucket.FillPercent = fillScattered
+	}
 	return n, nil
+}
+
+// scattered says whether rows that change so many pages are mostly some here and some
+// there, between others.
+func (w *writing) scattered(rows []row, pages int64) bool {
+	between, size := 0, int64(0)
+	for _, r := range rows {
+		size += int64(elementSize + len(r.key) + len(r.value) + sumSize)
+		if r.value != nil && strings.IndexByte(w.db.opt.Appended, r.key[0]) < 0 {
+			between++
+		}
+	}
+	return between > len(rows)/2 && size < pages*int64(w.file.bolt.Info().PageSize)/2
 }
 
 // update runs one transaction of the data file.

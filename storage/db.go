@@ -65,6 +65,9 @@ type Options struct {
 	// goroutine of the table's keeps these in order, so that no writer has to sort
 	// what others left.
 	InOrder string
+	// Appended are the first bytes of the keys of rows that mostly come behind the
+	// others of their object: no room is left between these in the data file.
+	Appended string
 	// CompactBytes is how many bytes of free pages make the table compact its
 	// file while it is used, if they are more than half of it as well. 0:
 	// 256 MB, an eighth of the disk at most; negative: never.

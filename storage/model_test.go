@@ -159,6 +159,7 @@ func (m *machine) reopen(t *rapid.T) {
 	if rapid.Bool().Draw(t, "a full disk") {
 		opt.Disk = func() Disk { return Disk{Total: 1} }
 	}
+	opt.steps.pages = rapid.SampledFrom([]int{1, stepPages}).Draw(t, "pages in a transaction")
 	opt.steps.rows = rapid.IntRange(1, 20).Draw(t, "rows in a transaction")
 	opt.steps.bytes = rapid.SampledFrom([]int64{1000, stepBytes}).Draw(t, "bytes in a transaction")
 	db, err := Open(m.dir, opt)

@@ -334,3 +334,72 @@ func TestASnapshotForASmallDisk(t *testing.T) {
 		t.Errorf("%d rows have arrived", n)
 	}
 }
+
+// However much room there is: a list of all pages that were replaced would be written
+// with each transaction.
+func TestACheckpointOfEveryPageDoesNotDoubleTheFile(t *testing.T) {
+	t.Parallel()
+	const rows = 2000
+	db := tempDB(t, Options{CompactBytes: -1, light: true, steps: steps{pages: 16}})
+	defer db.Hurry()()
+	fillRows(t, db, rows)
+	before := db.base.size()
+	fillRows(t, db, rows)
+	if after := db.base.size(); after > before*5/4 {
+		t.Errorf("the same rows took %d bytes, and now take %d", before, after)
+	}
+}
+
+func TestAStreamWaitsForTheCheckpointThatHasWrittenOverTheLast(t *testing.T) {
+	t.Parallel()
+	const rows, stall = 500, time.Millisecond
+	var db *DB
+	opened := make(chan error, 1)
+	open := func() {
+		s, err := db.OpenStream()
+		if err == nil {
+			defer s.Close()
+			if index := s.State().Index; index != 2 {
+				err = fmt.Errorf("it is of checkpoint %d", index)
+			}
+		}
+		opened <- err
+	}
+	db = tempDB(t, Options{CompactBytes: -1, light: true, steps: steps{pages: 16}, StreamStall: stall, Crash: func(point string) {
+		if point == "checkpoint-rows-written" && db.State().Index == 2 {
+			go open()
+			time.Sleep(50 * stall) // the checkpoint takes longer than a stream may stall
+		}
+	}})
+	fillRows(t, db, rows)
+	fillRows(t, db, rows)
+	if err := <-opened; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPagesAreWellFilled(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		rows  string
+		key   func(n int) []byte
+		least int // percent
+	}{
+		{"that come anywhere", func(n int) []byte { return fmt.Appendf(nil, "k%016x", RowHash(rowKey(n), nil).Lo) }, 60},
+		{"that come in order", func(n int) []byte { return fmt.Appendf(nil, "k%016d", n) }, 80},
+		{"of many streams", func(n int) []byte { return fmt.Appendf(nil, "x%08d%08d", n%20, n) }, 75},
+	} {
+		db := tempDB(t, Options{Appended: "x", light: true})
+		for index := range 100 {
+			b := db.Begin()
+			for n := range 300 {
+				b.Set(c.key(300*index+n), nil)
+			}
+			b.Commit(State{Index: uint64(index + 1), Term: 1})
+			checkpoint(t, db)
+		}
+		if s := db.base.rows.bucket.Stats(); s.LeafInuse*100 < s.LeafAlloc*c.least {
+			t.Errorf("rows %s fill %d%% of their pages, want %d%%", c.rows, s.LeafInuse*100/s.LeafAlloc, c.least)
+		}
+	}
+}

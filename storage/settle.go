@@ -65,12 +65,11 @@ func (db *DB) whole() <-chan struct{} {
 	return db.settled
 }
 
-// ErrUnsettled: the data file holds part of a checkpoint that the process before did
-// not get to write, or that has no room for the pages of the one before. It will be
-// whole.
+// ErrUnsettled: the data file holds part of a checkpoint, and will be whole.
 var ErrUnsettled = errors.New("the last checkpoint is still being written; try again soon")
 
-// waitSettled waits until the data file holds a whole checkpoint.
+// waitSettled waits until the data file holds a whole checkpoint: for as long as
+// Checkpoint.Write is at it, or else for Options.StreamStall.
 func (db *DB) waitSettled() error {
 	settled := db.whole()
 	select {
@@ -79,15 +78,20 @@ func (db *DB) waitSettled() error {
 	default:
 	}
 	defer db.Hurry()()
-	patience := time.NewTimer(db.opt.StreamStall)
+	patience := time.NewTicker(db.opt.StreamStall)
 	defer patience.Stop()
-	select {
-	case <-settled:
-		return nil
-	case <-db.ctx.Done():
-		return ErrClosed
-	case <-patience.C:
-		return ErrUnsettled
+	for {
+		writing := db.writing.Load()
+		select {
+		case <-settled:
+			return nil
+		case <-db.ctx.Done():
+			return ErrClosed
+		case <-patience.C:
+			if !writing {
+				return ErrUnsettled
+			}
+		}
 	}
 }
 

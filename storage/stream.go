@@ -46,8 +46,8 @@ type Stream struct {
 }
 
 // OpenStream begins a snapshot of the last checkpoint. If the data file holds part
-// of the next one only, it waits for that to be finished, for Options.StreamStall at
-// most: the last process was ended while it wrote it, or there is little room.
+// of the next one only, it waits for that to be finished: it is a large one, there is
+// little room, or the last process was ended while it wrote it.
 func (db *DB) OpenStream() (*Stream, error) {
 	b, err := db.wholeBase()
 	if err != nil {

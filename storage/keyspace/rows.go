@@ -37,6 +37,10 @@ const LookedUp = string(rowMeta) + string(rowHash) + string(rowSet) + string(row
 const InOrder = string(rowHash) + string(rowField) + string(rowSet) + string(rowZSet) + string(rowStream) + string(rowList) +
 	string(rowExpiry) + string(rowWake)
 
+// Appended are the first bytes of the rows that mostly come behind the others of their
+// object, for storage.Options.
+const Appended = string(rowStream) + string(rowList) + string(rowChunk)
+
 // placeSize is the length of a place in a row key. 48 bits: a cursor is one,
 // and there are clients that keep cursors in a float64.
 const placeSize = 6

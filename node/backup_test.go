@@ -77,6 +77,29 @@ func restoreNew(t testing.TB, g *group, file []byte) (Restored, *Node, error) {
 	return r, n, nil
 }
 
+// Whoever starts the service then must not get an empty group in place of his data.
+func TestARestoreThatBreaksOffIsRememberedAndCanBeRunAgain(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, renewing)
+	file, _ := backupOf(t, g.members[0])
+	dir := filepath.Join(t.TempDir(), "restored")
+	readings := [][]byte{file, file[:len(file)/2], file, file}
+	open := func() (io.ReadCloser, error) {
+		next := readings[0]
+		readings = readings[1:]
+		return io.NopCloser(bytes.NewReader(next)), nil
+	}
+	_, _, err := RestoreNew(t.Context(), g.options(dir), open)
+	wantCode(t, err, fault.Damaged)
+	if _, err := folder.Inspect(dir); !folder.AwaitsState(dir) || !strings.Contains(err.Error(), "parlor restore again") {
+		t.Errorf("the folder does not tell of the restore: %v", err)
+	}
+	_, _, err = RestoreNew(t.Context(), g.options(dir), open)
+	must(t, err)
+	_, err = folder.Inspect(dir)
+	must(t, err)
+}
+
 func TestARunningGroupGoesBackToABackup(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, renewing)

@@ -40,9 +40,9 @@ const formTimeout = 30 * time.Second
 // can be run again.
 func Init(ctx context.Context, opts Options) (Formed, error) { return initGroup(ctx, opts, nil) }
 
-// initGroup is Init; then, if any, is done with the new member before it is
+// initGroup is Init; restore, if any, is done with the new member before it is
 // one for good.
-func initGroup(ctx context.Context, opts Options, then func(*Node) error) (Formed, error) {
+func initGroup(ctx context.Context, opts Options, restore func(*Node) error) (Formed, error) {
 	opts = opts.withDefaults()
 	if err := opts.check(); err != nil {
 		return Formed{}, err
@@ -59,6 +59,9 @@ func initGroup(ctx context.Context, opts Options, then func(*Node) error) (Forme
 		return Formed{}, err
 	}
 	id := folder.Identity{Format: 1, State: folder.StateForming, ClusterID: uuid.NewString(), NodeID: uuid.NewString(), Listen: opts.Listen}
+	if restore != nil {
+		id.State = folder.StateRestoring
+	}
 	if id.Cluster, err = chooseAddress(opts); err != nil {
 		return Formed{}, err
 	}
@@ -69,11 +72,11 @@ func initGroup(ctx context.Context, opts Options, then func(*Node) error) (Forme
 	if err != nil {
 		return Formed{}, err
 	}
-	formed, err := formState(ctx, opts, id, ca, then)
+	formed, err := formState(ctx, opts, id, ca, restore)
 	if err != nil {
 		return Formed{}, withRoom(opts.Dir, err)
 	}
-	if then == nil {
+	if restore == nil {
 		if err := storage.WriteFile(filepath.Join(opts.Dir, folder.SetupFile), []byte(formed.SetupToken), 0o600); err != nil {
 			return Formed{}, fmt.Errorf("keeping the setup token: %w", err)
 		}

@@ -126,7 +126,7 @@ func TestOnlyAGoodTokenLetsAMemberIn(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "m")
 			_, err := Join(t.Context(), g.options(dir), m.Cluster(), c.token)
 			wantCode(t, err, c.code)
-			if _, err := folder.Inspect(dir); !folder.AwaitsJoin(dir) {
+			if _, err := folder.Inspect(dir); !folder.AwaitsState(dir) {
 				t.Errorf("the folder does not tell that it is to join: %v", err)
 			}
 		})

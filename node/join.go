@@ -66,7 +66,7 @@ type Joined struct {
 
 // Join makes the data folder that of a new member of an existing group. server
 // is the cluster address of any member. The folder must belong to nobody; if
-// Join fails, it still does, but AwaitsJoin. The member takes part from its first Start
+// Join fails, it still does, but AwaitsState. The member takes part from its first Start
 // on, without a vote until it has caught up.
 func Join(ctx context.Context, opts Options, server, tokenText string) (Joined, error) {
 	opts = opts.withDefaults()

@@ -165,14 +165,22 @@ func (n *Node) stage(r io.Reader, o RestoreOptions) (*staging.Table, error) {
 	return s, nil
 }
 
+// checkBackupLevel refuses a state that this program does not understand.
+func (o *Options) checkBackupLevel(level int) error {
+	if levels := o.Table.Levels(); level > levels.Newest {
+		return fault.New(fault.Newer, fmt.Sprintf("the backup is of feature level %d, this program%s supports %s: use a newer program", level, versionText(o.Version), levels))
+	}
+	return nil
+}
+
 // checkBackupLevel refuses a state that a program may find later in this group
 // and not understand. The state of a lower level is the state of this one, too:
 // the group keeps its level.
 func (n *Node) checkBackupLevel(level int) error {
-	switch own := n.Level(); {
-	case level > n.levels().Newest:
-		return fault.New(fault.Newer, fmt.Sprintf("the backup is of feature level %d, this program%s supports %s: use a newer program", level, versionText(n.opt.Version), n.levels()))
-	case level > own:
+	if err := n.opt.checkBackupLevel(level); err != nil {
+		return err
+	}
+	if own := n.Level(); level > own {
 		return fault.New(fault.Newer, fmt.Sprintf("the backup is of feature level %d, the group is at %d: run parlor cluster upgrade finalize first. Nothing was changed", level, own))
 	}
 	return nil

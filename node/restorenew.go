@@ -20,9 +20,13 @@ import (
 // of its own: members of the group that the backup is of cannot take it for
 // theirs, should they come back. open is called twice: the backup is checked to
 // its end before anything is made. If RestoreNew fails, the folder belongs to
-// nobody. There is no setup token in the answer: the state has been set up.
+// nobody; if it had begun by then, it AwaitsState.
+// There is no setup token in the answer: the state has been set up.
 func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, error)) (Formed, Restored, error) {
 	var restored Restored
+	if err := opts.check(); err != nil {
+		return Formed{}, restored, err
+	}
 	if err := checkTarget(opts.Dir); err != nil {
 		return Formed{}, restored, err
 	}
@@ -30,12 +34,13 @@ func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, e
 	if err != nil {
 		return Formed{}, restored, fmt.Errorf("opening the backup: %w", err)
 	}
-	_, _, err = staging.CheckBackup(first)
+	manifest, _, err := staging.CheckBackup(first)
 	if err = errors.Join(err, first.Close()); err != nil {
 		return Formed{}, restored, err
 	}
-	_, err = os.Stat(opts.Dir)
-	fresh := errors.Is(err, fs.ErrNotExist)
+	if err := opts.checkBackupLevel(manifest.Level); err != nil {
+		return Formed{}, restored, err
+	}
 	formed, err := initGroup(ctx, opts, func(n *Node) error {
 		r, err := open()
 		if err != nil {
@@ -46,7 +51,7 @@ func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, e
 		return err
 	})
 	if err != nil {
-		return Formed{}, Restored{}, errors.Join(err, takeBack(opts.Dir, fresh))
+		return Formed{}, Restored{}, errors.Join(err, takeBack(opts.Dir))
 	}
 	formed.SetupToken = ""
 	return formed, restored, nil
@@ -77,9 +82,10 @@ func checkTarget(dir string) error {
 	return nil
 }
 
-// takeBack removes what a failed attempt has made, and nothing else.
-func takeBack(dir string, fresh bool) error {
-	if id, err := folder.ReadIdentity(dir); err != nil || id.State != folder.StateForming {
+// takeBack removes what a failed attempt has made, but for the word that there was one.
+func takeBack(dir string) error {
+	id, err := folder.ReadIdentity(dir)
+	if err != nil || id.State != folder.StateRestoring {
 		return nil
 	}
 	lock, err := folder.Lock(dir)
@@ -87,8 +93,6 @@ func takeBack(dir string, fresh bool) error {
 		return err
 	}
 	defer lock.Close()
-	if err := errors.Join(folder.Clear(dir), staging.Reap(dir)); err != nil || !fresh {
-		return err
-	}
-	return errors.Join(os.Remove(filepath.Join(dir, folder.LockFile)), os.Remove(dir))
+	id.ClusterID = ""
+	return errors.Join(folder.Clear(dir), staging.Reap(dir), id.Write(dir))
 }

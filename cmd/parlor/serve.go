@@ -265,14 +265,14 @@ func runServe(cmd *cobra.Command, o server.Options, f serveFlags) error {
 // formAlone forms a group of one in a data folder that belongs to nobody, if that
 // is allowed. Where it is not, the folder of a member may have been lost, or its
 // disk not mounted: a group of its own would take writes that the others never see. So
-// would one in a folder whose join has failed.
+// would one in a folder whose join or restore has failed.
 func formAlone(ctx context.Context, o server.Options, allowed bool) error {
 	_, err := folder.Inspect(o.Dir)
 	var notFormed *fault.Error
 	if !errors.As(err, &notFormed) || notFormed.Code != fault.NotFormed {
 		return nil // Run tells what is wrong, if anything
 	}
-	if folder.AwaitsJoin(o.Dir) {
+	if folder.AwaitsState(o.Dir) {
 		return &wrongUse{err}
 	}
 	if !allowed {

@@ -46,7 +46,7 @@ func Backups(dir string) string { return filepath.Join(dir, backupsFolder) }
 // The id stays when the addresses change.
 type Identity struct {
 	Format    int               `json:"format"` // 1, or 2 if there is a Level: programs from before levels refuse 2
-	State     string            `json:"state"`  // "forming", "joining" or "member"
+	State     string            `json:"state"`  // "forming", "joining", "restoring" or "member"
 	ClusterID string            `json:"cluster_id"`
 	NodeID    string            `json:"node_id"`             // a UUID
 	Cluster   string            `json:"cluster"`             // address that others reach the cluster port at
@@ -64,9 +64,10 @@ func (id Identity) GroupLevel() int { return max(id.Level, command.FirstLevel) }
 
 // What a folder is on the way to becoming, or is.
 const (
-	StateForming = "forming" // an init or a reset has begun, and did not get to its end
-	StateJoining = "joining" // a join has begun, and did not get to its end
-	StateMember  = "member"
+	StateForming   = "forming"   // an init or a reset has begun, and did not get to its end
+	StateJoining   = "joining"   // a join has begun, and did not get to its end
+	StateRestoring = "restoring" // … or the restore of a backup into a new group
+	StateMember    = "member"
 )
 
 // Inspect reads who the member of a data folder is, without taking the folder.
@@ -82,15 +83,17 @@ func Inspect(dir string) (Identity, error) {
 		return id, nil
 	case StateJoining:
 		return Identity{}, fault.New(fault.NotFormed, dir+" is to be a node of a group that it has not joined yet: run parlor join again; or parlor init, for a new group")
+	case StateRestoring:
+		return Identity{}, fault.New(fault.NotFormed, "restoring a backup was not finished in "+dir+": run parlor restore again; or parlor init, for an empty group")
 	}
 	return Identity{}, fault.New(fault.NotFormed, "forming a group was not finished in "+dir+": run init again")
 }
 
-// AwaitsJoin says whether a folder that is no member's yet is to become one of an
-// existing group: somebody has begun a join there, which failed or still runs.
-func AwaitsJoin(dir string) bool {
+// AwaitsState says whether a folder that is no member's yet is to get a state from
+// elsewhere: somebody has begun a join or a restore there, which failed or still runs.
+func AwaitsState(dir string) bool {
 	id, err := ReadIdentity(dir)
-	return err == nil && id.State == StateJoining
+	return err == nil && (id.State == StateJoining || id.State == StateRestoring)
 }
 
 // ReadIdentity reads what a data folder says of its member, in whatever state it is. The error

@@ -24,7 +24,7 @@ import (
 
 // TestLargeFigures fills a node with PARLOR_LARGE_KEYS keys, of which every
 // fifth is a hash like a visitor's, and compares what a SET and an HGETALL cost
-// with what they cost when it had 10 000. Then it starts the node anew, and
+// with what they cost at a node with 10 000. Then it starts the node anew, and
 // measures how long a flush of all keys keeps it busy.
 func TestLargeFigures(t *testing.T) {
 	keys, err := strconv.Atoi(os.Getenv("PARLOR_LARGE_KEYS"))
@@ -39,25 +39,17 @@ func TestLargeFigures(t *testing.T) {
 	m := g.members[0]
 	memory := watchMemory(t, m)
 
-	fillKeys(t, m, 0, few)
-	waitCheckpoint(t, m)
-	before := costs(t, m, few, few)
-	t.Logf("%s", memory)
-
 	begun := time.Now()
-	fillKeys(t, m, few, keys)
-	t.Logf("%d keys written in %.0f s", keys-few, time.Since(begun).Seconds())
+	fillKeys(t, m, 0, keys)
+	t.Logf("%d keys written in %.0f s", keys, time.Since(begun).Seconds())
 	waitCheckpoint(t, m)
 	v := gauges(t.Context(), m)
 	t.Logf("the table is %.0f MB, %.0f MB of it free", v["parlor_table_bytes"]/(1<<20), v["parlor_table_free_pages"]*4096/(1<<20))
 	t.Logf("%s", memory)
 
-	hot := costs(t, m, keys, few)
-	all := costs(t, m, keys, keys)
-	for i, c := range before {
-		t.Logf("%-8s %-20s %v with %d keys; %v with %d, the same %d again and again: %.2f times; any of them: %v, %.2f times", c.what, c.how,
-			c.each, few, hot[i].each, keys, few, float64(hot[i].each)/float64(c.each), all[i].each, float64(all[i].each)/float64(c.each))
-	}
+	small := startGroup(t, 1, nil).members[0]
+	fillKeys(t, small, 0, few)
+	compareCosts(t, []keyChoice{{"few", small, few, few}, {"hot", m, keys, few}, {"any", m, keys, keys}})
 
 	for _, how := range []string{"killed", "killed in the middle of writes"} {
 		if how != "killed" {
@@ -441,75 +433,110 @@ func fillKeys(t *testing.T, m *member, from, to int) {
 	}
 }
 
-// cost is what one command costs.
-type cost struct {
-	what, how string
-	each      time.Duration
+// keyChoice is some of the keys that a node has, spread evenly.
+type keyChoice struct {
+	name       string
+	m          *member
+	keys, some int
 }
 
-// costs measures SET and HGETALL of random keys, some of those there are.
-func costs(t *testing.T, m *member, keys, some int) (out []cost) {
-	t.Helper()
-	stride := max(keys/some, 1)
-	pick := func(hash bool) int {
-		i := rand.IntN(some) * stride
-		for isHash(i) != hash {
-			i = (i + 1) % keys
-		}
-		return i
+func (k keyChoice) pick(hash bool) string {
+	i := rand.IntN(k.some) * (k.keys / k.some)
+	for isHash(i) != hash {
+		i = (i + 1) % k.keys
 	}
-	set := func(c *rawClient) { c.send("SET", largeKey(pick(false)), largeText) }
-	hgetall := func(c *rawClient) { c.send("HGETALL", largeKey(pick(true))) }
-	for _, op := range []struct {
-		what string
-		send func(c *rawClient)
-	}{{"HGETALL", hgetall}, {"SET", set}} {
-		for _, how := range []struct{ clients, pipe, n int }{{1, 1, 1000}, {8, 16, 20_000}} {
-			run := func() (took, cpu time.Duration) {
-				begun, used := time.Now(), processorTime(t, m)
-				var clients sync.WaitGroup
-				for range how.clients {
-					clients.Go(func() {
-						c := dialRaw(t, m.resp)
-						defer c.close()
-						for left := how.n / how.clients; left > 0; left -= how.pipe {
-							for range how.pipe {
-								op.send(c)
-							}
-							for _, r := range c.flush(t, how.pipe) {
-								if r[0] == '-' {
-									t.Errorf("%s: %.100s", op.what, r)
-									return
-								}
-							}
-						}
-					})
+	return largeKey(i)
+}
+
+// keyLoad is n times SET or HGETALL.
+type keyLoad struct {
+	command          string
+	clients, pipe, n int
+}
+
+func (l keyLoad) run(t *testing.T, k keyChoice) {
+	var clients sync.WaitGroup
+	for range l.clients {
+		clients.Go(func() {
+			c := dialRaw(t, k.m.resp)
+			defer c.close()
+			for left := l.n / l.clients; left > 0; left -= l.pipe {
+				for range l.pipe {
+					if l.command == "SET" {
+						c.send("SET", k.pick(false), largeText)
+					} else {
+						c.send("HGETALL", k.pick(true))
+					}
 				}
-				clients.Wait()
-				n := time.Duration(how.n)
-				return time.Since(begun) / n, (processorTime(t, m) - used) / n
+				for _, r := range c.flush(t, l.pipe) {
+					if r[0] == '-' {
+						t.Errorf("%s: %.100s", l.command, r)
+						return
+					}
+				}
 			}
-			run() // warm
-			waitCheckpoint(t, m)
-			const runs = 5
-			var tooks, cpus []time.Duration
-			used := processorTime(t, m)
-			for range runs {
-				took, cpu := run()
-				tooks, cpus = append(tooks, took), append(cpus, cpu)
-			}
-			slices.Sort(tooks)
-			slices.Sort(cpus)
-			name := fmt.Sprintf("%d × %d", how.clients, how.pipe)
-			out = append(out, cost{op.what, name, tooks[runs/2]}, cost{op.what, name + ", processor", cpus[runs/2]})
-			if op.what == "SET" && how.pipe > 1 {
-				waitCheckpoint(t, m)
-				whole := (processorTime(t, m) - used) / time.Duration(runs*how.n)
-				out = append(out, cost{op.what, name + ", with checkpoint", whole})
+		})
+	}
+	clients.Wait()
+}
+
+// compareCosts tells what a command costs with each choice of keys, in time that passes
+// and in that of the node's processor. They take short turns: a machine's speed differs
+// more from one minute to the next than they do.
+func compareCosts(t *testing.T, choices []keyChoice) {
+	t.Helper()
+	const turns = 15
+	tell := func(what string, all []time.Duration, n int) {
+		line := fmt.Sprintf("%-44s", what)
+		for i, d := range all {
+			line += fmt.Sprintf("  %s %7.1f µs %.2f ×", choices[i].name, float64(d.Microseconds())/float64(n), float64(d)/float64(all[0]))
+		}
+		t.Log(line)
+	}
+	for _, l := range []keyLoad{{"HGETALL", 1, 1, 4000}, {"HGETALL", 8, 16, 25_600}, {"SET", 1, 1, 500}, {"SET", 8, 16, 12_800}} {
+		for _, k := range choices {
+			waitCheckpoint(t, k.m)
+		}
+		for _, k := range choices {
+			k.warm(t, l.command == "HGETALL")
+		}
+		took, used := make([]time.Duration, len(choices)), make([]time.Duration, len(choices))
+		for range turns {
+			for i, k := range choices {
+				begun, before := time.Now(), processorTime(t, k.m)
+				l.run(t, k)
+				took[i] += time.Since(begun)
+				used[i] += processorTime(t, k.m) - before
 			}
 		}
+		what := fmt.Sprintf("%s, %d × %d", l.command, l.clients, l.pipe)
+		tell(what, took, turns*l.n)
+		tell(what+", processor", used, turns*l.n)
 	}
-	return out
+	l := keyLoad{"SET", 8, 16, 102_400}
+	var used []time.Duration
+	for _, k := range choices {
+		waitCheckpoint(t, k.m)
+		before := processorTime(t, k.m)
+		l.run(t, k)
+		waitCheckpoint(t, k.m)
+		used = append(used, processorTime(t, k.m)-before)
+	}
+	tell("SET, 8 × 16, processor, with the checkpoint", used, l.n)
+}
+
+// warm has the node look at a tenth of the keys, which has the system bring their pages, and
+// those around them, into its memory.
+func (k keyChoice) warm(t *testing.T, hashes bool) {
+	c := dialRaw(t, k.m.resp)
+	defer c.close()
+	const some = 500
+	for left := k.some / 10; left > 0; left -= some {
+		for range some {
+			c.send("TYPE", k.pick(hashes))
+		}
+		c.flush(t, some)
+	}
 }
 
 // waitCheckpoint waits until a checkpoint has been written that holds what was

@@ -55,7 +55,7 @@ func (b *Batch) Get(key []byte) (value []byte, ok bool) {
 	if value, ok := b.db.inMemory(key); ok {
 		return value, value != nil
 	}
-	value = b.db.written(key)
+	value, _ = b.db.written(key)
 	if value == nil {
 		return nil, false
 	}

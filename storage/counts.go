@@ -367,7 +367,8 @@ func (db *DB) existed(key, former []byte, replaced bool) bool {
 			return value != nil
 		}
 	}
-	return db.written(key) != nil
+	value, _ := db.written(key)
+	return value != nil
 }
 
 // difference is what a row that was put there has changed of the number of rows.

@@ -163,10 +163,11 @@ type DB struct {
 	// a batch, readers for a short read. Nothing slow is done under it.
 	mu tableLock
 	view
-	recent *recent // of what is in the data file below view
-	file   *file
-	copied *overlay // copy of active that long readers share; nil after a change
-	counts *counts  // of ranges of view
+	recent  *recent  // of what is in the data file below view
+	popular *popular // on their way there
+	file    *file
+	copied  *overlay // copy of active that long readers share; nil after a change
+	counts  *counts  // of ranges of view
 
 	disorder   chan struct{} // capacity 1: writers may have left much to keepOrder
 	disordered atomic.Int32  // number, from 1, of a shelf of active that is to be sorted; 0: none
@@ -225,7 +226,7 @@ type saved struct {
 
 // Open opens the table in a folder, which it locks and creates if need be.
 func Open(dir string, opt Options) (*DB, error) {
-	db := &DB{dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
+	db := &DB{popular: new(popular), dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
 	db.batch.db = db
 	if db.opt.Disk == nil {
 		db.opt.Disk = func() Disk { return Disk{} }

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// recent is copies of the rows that the last checkpoints wrote to the data file:
-// who looks for one finds it as if it were still in an overlay, with a third of
+// recent is copies of the rows that the last checkpoints wrote to the data file, and of
+// popular ones: who looks for one finds it as if it were still in an overlay, with a third of
 // the work. It has no pointers into it, so that the garbage collector does not
 // care how many rows there are.
 //
@@ -82,6 +82,11 @@ func (x *recent) get(key []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
+// takes says whether a row is one to be kept.
+func (x *recent) takes(r row) bool {
+	return r.value != nil && x.kinds[r.key[0]] && recentSize(r.key, r.value) <= recentRow
+}
+
 // set keeps a row as it is now in the data file, or forgets it if there is none
 // any more.
 func (x *recent) set(r row) {
@@ -93,7 +98,7 @@ func (x *recent) set(r row) {
 	if slot, _, ok := x.find(p, hash, r.key); ok {
 		p.remove(slot)
 	}
-	if r.value == nil || recentSize(r.key, r.value) > recentRow {
+	if !x.takes(r) {
 		return
 	}
 	place := x.lay(r)

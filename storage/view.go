@@ -148,7 +148,10 @@ func (l *live) Get(key []byte) ([]byte, bool) {
 	if value, ok := l.inMemory(key); ok {
 		return value, value != nil
 	}
-	value := (*DB)(l).written(key)
+	value, inFile := (*DB)(l).written(key)
+	if inFile && l.recent.takes(row{key, value}) {
+		l.popular.note(l.base, key, value)
+	}
 	return value, value != nil
 }
 
@@ -192,18 +195,20 @@ func (l *live) ready(from, to []byte) bool {
 }
 
 // written gives the value of a row as it is in the data file below the
-// overlays. The caller holds mu, and has looked for the row in these.
-func (db *DB) written(key []byte) []byte {
+// overlays, and says whether it had to look there. The caller holds mu, and has looked
+// for the row in the overlays.
+func (db *DB) written(key []byte) (value []byte, inFile bool) {
 	if value, ok := db.recent.get(key); ok {
-		return value
+		return value, false
 	}
-	return db.base.rows.Get(key)
+	return db.base.rows.Get(key), true
 }
 
 // View calls fn with the table at one instant. Writers wait for fn, so it must
 // be short, do no I/O and not call the DB again. What the Reader returns dies
 // with fn.
 func (db *DB) View(fn func(Reader, State) error) error {
+	defer db.keepPopular()
 	db.mu.RLock()
 	defer db.mu.RUnlock()
 	if db.closed {

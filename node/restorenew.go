@@ -20,8 +20,8 @@ import (
 // of its own: members of the group that the backup is of cannot take it for
 // theirs, should they come back. open is called twice: the backup is checked to
 // its end before anything is made. If RestoreNew fails, the folder belongs to
-// nobody; if it had begun by then, it AwaitsState.
-// There is no setup token in the answer: the state has been set up.
+// nobody; if it had begun by then, it AwaitsState. There is no setup token in the
+// answer: the state has been set up.
 func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, error)) (Formed, Restored, error) {
 	var restored Restored
 	if err := opts.check(); err != nil {

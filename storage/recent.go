@@ -8,9 +8,9 @@ import (
 )
 
 // recent is copies of the rows that the last checkpoints wrote to the data file, and of
-// popular ones: who looks for one finds it as if it were still in an overlay, with a third of
-// the work. It has no pointers into it, so that the garbage collector does not
-// care how many rows there are.
+// popular ones: who looks for one finds it as if it were still in an overlay, with a
+// third of the work. It has no pointers into it, so that the garbage collector does
+// not care how many rows there are.
 //
 // Rows are laid one after the other into pieces of memory. When these are as
 // many as may be, the oldest is used again and its rows are forgotten.

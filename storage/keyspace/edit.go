@@ -46,8 +46,8 @@ func (e *edit) apply() {
 	}
 }
 
-// rowCopies makes copies of rows that share their memory, the more of them the more
-// there are.
+// rowCopies makes copies of rows in chunks of memory, each twice as large as the one
+// before: few rows waste little, many take few allocations.
 type rowCopies struct{ chunk []byte }
 
 // chunkSize is how many bytes of rows share their memory at most: what is read from one

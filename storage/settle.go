@@ -42,19 +42,24 @@ func (db *DB) finish(j *journal) {
 // settle says that the data file holds a whole checkpoint as readers see it. The
 // caller holds mu, or nobody else knows the table yet.
 func (db *DB) settle() {
-	select {
-	case <-db.settled:
-	default:
+	if !isClosed(db.settled) {
 		close(db.settled)
 	}
 }
 
 // unsettle says the contrary. The caller holds mu.
 func (db *DB) unsettle() {
-	select {
-	case <-db.settled:
+	if isClosed(db.settled) {
 		db.settled = make(chan struct{})
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
 	default:
+		return false
 	}
 }
 
@@ -72,23 +77,20 @@ var ErrUnsettled = errors.New("the last checkpoint is still being written; try a
 // Checkpoint.Write is at it, or else for Options.StreamStall.
 func (db *DB) waitSettled() error {
 	settled := db.whole()
-	select {
-	case <-settled:
+	if isClosed(settled) {
 		return nil
-	default:
 	}
 	defer db.Hurry()()
 	patience := time.NewTicker(db.opt.StreamStall)
 	defer patience.Stop()
 	for {
-		writing := db.writing.Load()
 		select {
 		case <-settled:
 			return nil
 		case <-db.ctx.Done():
 			return ErrClosed
 		case <-patience.C:
-			if !writing {
+			if !db.writing.Load() && !isClosed(settled) {
 				return ErrUnsettled
 			}
 		}

@@ -160,6 +160,11 @@ func carve[T any](piece *[]T, n, size int) []T {
 // command, or nil if b holds no more, and how many bytes it took. An inline
 // line or a length that is not complete is not taken.
 func (p *Parser) Parse(b []byte) (args [][]byte, n int, err error) {
+	if p.state == atStart && p.scanned == 0 {
+		if args, n := p.parseShort(b); args != nil {
+			return args, n, nil
+		}
+	}
 	for {
 		var took int
 		var done bool

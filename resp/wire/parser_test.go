@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,6 +102,7 @@ func FuzzFrames(f *testing.F) {
 	for _, seed := range []string{
 		frame("SET", "k", "v"), "PING\r\n", "*1\r\n$9223372036854775807\r\nx\r\n", "*9223372036854775807\r\n", "*-1\r\n*0\r\n",
 		"SET \"a\\x4", "'", "*2\r\n$0\r\n\r\n$1\r\n", "*00001\r\n", "$1\r\n\r\n", "\x00\r\n",
+		"*1\r\n$01\r\nx\r\n", "*1\r\n$\r\n\r\n", "*1\r\n$1\r\nxy\n", frame(""), frame("SET", "", strings.Repeat("v", shortCommand-3)),
 	} {
 		f.Add([]byte(seed), 3, false)
 	}
@@ -120,6 +122,11 @@ func FuzzFrames(f *testing.F) {
 		got, err := parseAll(&Parser{Limits: limits, Strict: strict}, stream[:cut:cut], stream[cut:])
 		if fmt.Sprint(got, err) != fmt.Sprint(want, wantErr) {
 			t.Fatalf("cut at %d: %v %v, whole: %v %v", cut, got, err, want, wantErr)
+		}
+		// So no command is there as a whole, and none is taken by parseShort.
+		got, err = parseAll(&Parser{Limits: limits, Strict: strict}, slices.Collect(slices.Chunk(stream, 1))...)
+		if fmt.Sprint(got, err) != fmt.Sprint(want, wantErr) {
+			t.Fatalf("byte by byte: %v %v, whole: %v %v", got, err, want, wantErr)
 		}
 	})
 }

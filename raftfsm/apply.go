@@ -71,19 +71,21 @@ type run struct {
 	op    int    // number of the command that runs
 	name  []byte // and its name
 
-	lap       time.Duration  // when the request of this node before this one was done; 0: there is none
-	answered  int64          // bytes of replies to writes of the entry
-	read      int            // bytes of replies to reads of the request
-	looked    keyspace.Tally // by reads of the request
-	recording bool           // what commands do is told
-	request   uint64         // number of the item's request, from 1, if it is this node's, which wants the replies
+	left      int             // items of the entry behind the one that runs
+	replies   []command.Reply // see roomFor
+	lap       time.Duration   // when the request of this node before this one was done; 0: there is none
+	answered  int64           // bytes of replies to writes of the entry
+	read      int             // bytes of replies to reads of the request
+	looked    keyspace.Tally  // by reads of the request
+	recording bool            // what commands do is told
+	request   uint64          // number of the item's request, from 1, if it is this node's, which wants the replies
 }
 
 // applyEntry carries an entry out as one batch.
 func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.state.Clock = max(f.state.Clock, e.time)
 	batch := f.cfg.DB.Begin()
-	x := run{fsm: f, batch: batch, seed: e.seed}
+	x := run{fsm: f, batch: batch, seed: e.seed, left: e.items}
 	defer func() {
 		// A command that panics does so on every node: better they all stop
 		// than that one of them leaves its effects out.
@@ -127,6 +129,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 func (x *run) item(it *Item) error {
 	f := x.fsm
 	first := x.next
+	x.left--
 	x.next += len(it.Request.Commands) // whether it runs or not
 	fresh, err := f.admit(x.batch, it)
 	if err != nil || !fresh {
@@ -146,7 +149,7 @@ func (x *run) item(it *Item) error {
 	before := x.batch.Mark()
 	if x.watchesHold(it.Request.Watches) {
 		if mine {
-			replies = make([]command.Reply, len(it.Request.Commands))
+			replies = x.roomFor(len(it.Request.Commands))
 		}
 		for i, args := range it.Request.Commands {
 			for len(selects) > 0 && selects[0].Before <= i {
@@ -165,6 +168,17 @@ func (x *run) item(it *Item) error {
 		f.done = append(f.done, outcome{it.Boot, it.Seq, command.Result{Replies: replies, Request: it.Seq, Changed: x.batch.Mark() != before, Looked: x.looked, Took: x.stop()}})
 	}
 	return nil
+}
+
+// roomFor gives room for n replies. Those of several requests share one allocation.
+func (x *run) roomFor(n int) []command.Reply {
+	const shared = 32 // who keeps one keeps them all
+	if n > len(x.replies) {
+		x.replies = make([]command.Reply, n+min(x.left, shared-1))
+	}
+	room := x.replies[:n:n]
+	x.replies = x.replies[n:]
+	return room
 }
 
 // start and stop measure a request; of two in a row the second begins when the

@@ -120,6 +120,7 @@ type Tx struct {
 
 	borrowed bool   // see Borrow
 	buf      []byte // for row keys that are only looked up
+	copies   []byte // what is left for Lasting
 
 	recording bool
 	changes   []Change
@@ -134,7 +135,7 @@ func NewReader(rows storage.Reader, now int64) *Tx {
 // read-only window as NewReader would, and uses its memory again.
 func (t *Tx) RenewReader(rows storage.Reader, now int64) {
 	row := t.first.row[:0]
-	*t = Tx{rows: rows, now: now, buf: t.buf[:0], expected: t.expected}
+	*t = Tx{rows: rows, now: now, buf: t.buf[:0], copies: t.copies, expected: t.expected}
 	t.first.row = row
 }
 
@@ -167,7 +168,7 @@ func (t *Tx) Renew(rows storage.Writer, now int64, index uint64, hash *storage.H
 	}
 	clear(cache)
 	made.forget()
-	*t = Tx{rows: rows, w: rows, now: now, index: index, hash: hash, cache: cache, made: made, buf: t.buf[:0], expected: t.expected}
+	*t = Tx{rows: rows, w: rows, now: now, index: index, hash: hash, cache: cache, made: made, buf: t.buf[:0], copies: t.copies, expected: t.expected}
 }
 
 // Reset forgets what the Tx remembers of rows that were rolled back. Names of
@@ -175,6 +176,21 @@ func (t *Tx) Renew(rows storage.Writer, now int64, index uint64, hash *storage.H
 // harmless.
 func (t *Tx) Reset() {
 	clear(t.cache)
+}
+
+// Lasting gives a copy of something that was read, for a reply. Short ones share their
+// memory: the processor waits for each piece of it that is new, however small.
+func (t *Tx) Lasting(b []byte) []byte {
+	const short, shared = 256, 4 << 10
+	if len(b) == 0 || len(b) > short {
+		return append([]byte{}, b...)
+	}
+	if len(b) > len(t.copies) {
+		t.copies = make([]byte, shared)
+	}
+	n := copy(t.copies, b)
+	b, t.copies = t.copies[:n:n], t.copies[n:]
+	return b
 }
 
 // Select changes the database (0 to 15) that the keys are in.

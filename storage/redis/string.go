@@ -149,7 +149,10 @@ func set(c *command.Call, args [][]byte) (command.Reply, error) {
 
 func get(c *command.Call, args [][]byte) (command.Reply, error) {
 	v, ok, err := c.Get(args[1])
-	return bulkOrNull(v, ok), err
+	if !ok {
+		return command.Null(), err
+	}
+	return command.Reply{Kind: command.KindBulk, Str: c.Lasting(v)}, err
 }
 
 func getset(c *command.Call, args [][]byte) (command.Reply, error) {

@@ -445,7 +445,8 @@ func (n *Node) Propose(ctx context.Context, reqs []command.Request) []command.Re
 // request may have happened; it is nil, and nothing was done, where Propose
 // would wait before it takes the requests in, or refuse them. Results are waited
 // for no longer than about limit. after is called on the same goroutine, when others
-// whose results came at the same time have been told as well.
+// whose results came at the same time have been told as well. Nothing of the requests
+// is looked at once done is called.
 func (n *Node) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) (giveUp func()) {
 	if len(reqs) == 0 || n.serves() != nil || len(n.Alarms()) > 0 || n.overloaded() {
 		return nil

@@ -28,7 +28,7 @@ func pubsubCommands() []local {
 				}
 				return command.Int(s.server.publish(kind, args[1], args[2], &s.told)), nil
 			},
-			brief: func(s *session, args [][]byte) bool { return s.loop >= 0 && s.server.pubsub.few(kind, args[1]) },
+			brief: func(s *session, args [][]byte) bool { return s.lane != nil && s.server.pubsub.few(kind, args[1]) },
 		}
 		l.spec.Flags, l.spec.Categories = command.Fast, []string{"pubsub", "fast"}
 		return l

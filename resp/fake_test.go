@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -133,7 +134,11 @@ func (f *fakeStore) Current() bool {
 func (f *fakeStore) propose(reqs []command.Request) []command.Result {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.proposals = append(f.proposals, reqs)
+	kept := slices.Clone(reqs)
+	for i := range kept {
+		kept[i].Commands = slices.Clone(kept[i].Commands)
+	}
+	f.proposals = append(f.proposals, kept)
 	results := make([]command.Result, len(reqs))
 	if f.proposeErr != nil {
 		for i := range results {

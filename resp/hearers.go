@@ -123,9 +123,6 @@ func (t *turn) end(f *flusher) {
 // a microsecond and more, in which nobody is served.
 const flushedInTurn = 64
 
-// turned is called by an event loop at the end of a turn.
-func (s *Server) turned(loop int) { s.turns[loop].end(s.flusher) }
-
 // flusher flushes for those who must not be held up. What is told meanwhile goes
 // together.
 type flusher struct {

@@ -20,9 +20,10 @@ const loopBatches = 8
 // ready serves the connection, which rested, when there is input. It must not
 // wait. loop is that which calls; -1: none does.
 func (s *session) ready(loop int) {
-	s.loop, s.turn = loop, nil
+	s.lane, s.turn = nil, nil
 	if loop >= 0 {
-		s.turn = &s.server.turns[loop]
+		s.lane = &s.server.lanes[loop]
+		s.turn = &s.lane.turn
 	}
 	s.hurry()
 }
@@ -44,7 +45,11 @@ func (s *session) hurry() {
 
 // handOver has the goroutine of the connection go on.
 func (s *session) handOver() {
-	s.guard.hurried, s.loop, s.turn = false, -1, nil
+	if s.lane != nil {
+		s.lane.send() // writes that came before it go before it
+		s.lane.breakStep()
+	}
+	s.guard.hurried, s.lane, s.turn = false, nil, nil
 	s.guard.hand()
 }
 
@@ -79,7 +84,11 @@ func (s *session) step() (next step) {
 	if g.failure != nil || len(g.batch) > viewReads {
 		return stepHand
 	}
-	switch s.way(g.batch) {
+	way := s.way(g.batch)
+	if way != wayWrite && s.lane != nil {
+		s.lane.breakStep()
+	}
+	switch way {
 	case wayBrief:
 		s.run.current = false
 		s.collect(g.take())
@@ -183,8 +192,7 @@ func (e *entry) way(s *session, args [][]byte) way {
 
 // start sends the writes that were collected on their way.
 func (s *session) start() step {
-	reqs := requests(s.run.items)
-	if len(reqs) == 0 { // all were refused
+	if !needsStore(s.run.items) { // all were refused
 		s.answer()
 		return stepMore
 	}
@@ -202,10 +210,14 @@ func (s *session) start() step {
 			return stepMore
 		}
 	}
-	s.run.began = s.server.stopwatch()
-	return s.begin(func() func() {
-		return s.server.store.Submit(reqs, s.server.config.RequestTimeout, s.onResults, s.server.endTold)
-	})
+	if s.lane != nil {
+		s.lane.gather(s)
+	} else {
+		alone := s.server.newConvoy()
+		alone.join(s)
+		alone.send()
+	}
+	return stepDone
 }
 
 // startWhenCurrent has what was collected, reads or writes that seem to be in vain,
@@ -215,20 +227,21 @@ func (s *session) startWhenCurrent() step {
 		s.answer()
 		return stepMore
 	}
-	return s.begin(func() func() {
+	if s.begin(func() func() {
 		return s.server.store.CatchUp(s.server.config.RequestTimeout, s.onCaughtUp, s.server.endTold)
-	})
-}
-
-// begin begins what has a second half, or leaves it all to the goroutine of the
-// connection. It holds mu, so that the second half comes after underWay is set.
-func (s *session) begin(first func() (giveUp func())) step {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.underWay = first(); s.underWay != nil {
+	}) {
 		return stepDone
 	}
 	return s.leave()
+}
+
+// begin begins what has a second half, and says whether it could. It holds mu, so
+// that the second half comes after underWay is set.
+func (s *session) begin(first func() (giveUp func())) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.underWay = first()
+	return s.underWay != nil
 }
 
 // leave leaves what was collected to the goroutine of the connection.
@@ -246,7 +259,6 @@ func (s *session) halfDone() {
 
 // carriedOut is called with the results of what start has sent.
 func (s *session) carriedOut(results []command.Result) {
-	s.halfDone()
 	if s.server.tracking.some.Load() { // which has to be told first
 		go s.goOn(results, nil)
 		return
@@ -281,7 +293,7 @@ func (s *session) caughtUp(err error) {
 // says that something takes long, it leaves that to the goroutine. The caller ends
 // the turn; nil: there is none.
 func (s *session) finish(t *turn, last func([]item) bool) {
-	s.loop, s.turn = -1, t
+	s.lane, s.turn = nil, t
 	if s.finished(last) {
 		s.hurry()
 	} else {

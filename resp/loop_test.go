@@ -344,7 +344,7 @@ func TestALargeMessageWhileRepliesAreOnTheirWay(t *testing.T) {
 // is written.
 func openSocketOutbox(t *testing.T) (o *outbox, socket *eventloop.Conn, read func() string) {
 	t.Helper()
-	loops, err := eventloop.New(1, func(int) {})
+	loops, err := eventloop.New(1, eventloop.Hooks{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -54,6 +55,16 @@ type item struct {
 
 	tracked bool // what it reads is remembered
 	begins  bool // it is the first command of a request
+}
+
+// argBytes is how long all arguments of some commands are.
+func argBytes(items []item) (n int) {
+	for i := range items {
+		for _, arg := range items[i].args {
+			n += len(arg)
+		}
+	}
+	return n
 }
 
 // add takes a command for the Store.
@@ -149,8 +160,8 @@ func (r *run) propose(items []item) { r.proposeThen(items, nil) }
 // proposeThen is propose for who wants to know when they are on their way: taken may be
 // called, once, before there are any results.
 func (r *run) proposeThen(items []item, taken func()) {
-	reqs := requests(items)
-	if len(reqs) == 0 {
+	var p proposal
+	if p.add(items) == 0 {
 		return
 	}
 	if r.seemVain(items) {
@@ -163,13 +174,19 @@ func (r *run) proposeThen(items []item, taken func()) {
 		}
 	}
 	r.began = r.s.server.stopwatch()
-	r.take(items, r.s.proposeThen(reqs, taken))
+	r.take(items, r.s.proposeThen(p.requests, taken))
 }
 
-// requests gives what is to be proposed: each write by itself, with the reads that
-// stand behind it.
-func requests(items []item) []command.Request {
-	reqs, commands := make([]command.Request, 0, len(items)), make([]command.Args, 0, len(items))
+// proposal is what is to be proposed in one call.
+type proposal struct {
+	requests []command.Request
+	commands []command.Args // of all of them
+}
+
+// add takes each write as a request by itself, with the reads that stand behind it,
+// and says how many that are.
+func (p *proposal) add(items []item) (n int) {
+	p.requests, p.commands = slices.Grow(p.requests, len(items)), slices.Grow(p.commands, len(items))
 	first, written, db := 0, false, uint8(0)
 	for i := range items {
 		it := &items[i]
@@ -177,20 +194,28 @@ func requests(items []item) []command.Request {
 			continue
 		}
 		write := it.entry.spec.Is(command.Write)
-		if it.begins = len(reqs) == 0 || write && written; it.begins {
-			reqs = append(reqs, command.Request{DB: it.db})
-			first, written, db = len(commands), false, it.db
+		if it.begins = n == 0 || write && written; it.begins {
+			p.requests = append(p.requests, command.Request{DB: it.db})
+			first, written, db = len(p.commands), false, it.db
+			n++
 		}
-		req := &reqs[len(reqs)-1]
+		req := &p.requests[len(p.requests)-1]
 		if it.db != db {
-			req.Selects = append(req.Selects, command.Select{Before: len(commands) - first, DB: it.db})
+			req.Selects = append(req.Selects, command.Select{Before: len(p.commands) - first, DB: it.db})
 			db = it.db
 		}
-		commands = append(commands, it.args)
-		req.Commands = commands[first:len(commands):len(commands)]
+		p.commands = append(p.commands, it.args)
+		req.Commands = slices.Clip(p.commands[first:])
 		written = written || write
 	}
-	return reqs
+	return n
+}
+
+// reset empties it, when its requests have their results.
+func (p *proposal) reset() {
+	clear(p.requests)
+	clear(p.commands)
+	p.requests, p.commands = p.requests[:0], p.commands[:0]
 }
 
 // take gives what was proposed its replies.

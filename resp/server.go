@@ -48,13 +48,16 @@ type Server struct {
 	listener net.Listener
 	loops    *eventloop.Group // nil: each connection has its goroutine only
 	flusher  *flusher
-	turns    []turn    // of the event loops
 	told     turn      // of who tells what became of writes, and that reads have caught up
 	endTold  func()    // ends that, made once
 	trials   sync.Pool // of *keyspace.Tx, to try writes out with
 	unwatch  func()
 	unhear   func() // messages of other nodes
 	unmiss   func() // … that have been lost
+
+	lanes       []lane        // of the event loops
+	longestStep time.Duration // the constant, but for tests
+	convoys     sync.Pool     // that have ended
 
 	stop     chan struct{} // closed when Close is called
 	stopOnce sync.Once
@@ -103,6 +106,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
 	s.endTold = func() { s.told.end(s.flusher) }
+	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.memory.atStart = readMemory().heap
 	s.stop, s.drained = make(chan struct{}), make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -144,9 +148,10 @@ func (s *Server) Serve() error {
 	if !s.open() {
 		return nil
 	}
-	n := loopsFor(runtime.GOMAXPROCS(0))
-	s.turns = make([]turn, n)
-	loops, err := eventloop.New(n, s.turned)
+	loops, err := eventloop.New(len(s.lanes), eventloop.Hooks{
+		Turned: func(loop int) { s.lanes[loop].turned() },
+		Lull:   func(loop int) bool { return s.lanes[loop].lull() },
+	})
 	switch {
 	case err == nil:
 		s.loops = loops

@@ -42,7 +42,7 @@ type session struct {
 	tx         transaction
 	out        []byte  // replies not yet pushed
 	told       hearers // of what it has published just now
-	loop       int     // number of the event loop that serves it now; -1: none does
+	lane       *lane   // of the event loop that serves it now; nil: none does
 	turn       *turn   // what it has to say goes out at the end of this; nil: at once
 	broken     bool    // the connection is lost or about to end
 	leaderless bool    // a command of this batch has waited for the group in vain
@@ -67,8 +67,7 @@ type session struct {
 	hears      atomic.Pointer[subscriber] // once it has subscribed
 	tracker    atomic.Pointer[tracker]    // while it tracks keys
 
-	onResults  func([]command.Result) // carriedOut, made once
-	onCaughtUp func(error)            // caughtUp, likewise
+	onCaughtUp func(error) // caughtUp, made once
 
 	mu       sync.Mutex
 	underWay func() // gives up what nobody waits for
@@ -85,13 +84,12 @@ func newSession(server *Server, guard *guardConn, id int64) *session {
 		since:  time.Now(),
 		addr:   guard.RemoteAddr().String(),
 		laddr:  guard.LocalAddr().String(),
-		loop:   -1,
 	}
 	s.proto.Store(wire.RESP2)
 	s.queued.Store(-1)
 	s.lastUsed.Store(int64(s.server.stopwatch()))
 	s.run.s = s
-	s.onResults, s.onCaughtUp = s.carriedOut, s.caughtUp
+	s.onCaughtUp = s.caughtUp
 	if guard.socket != nil {
 		guard.socket.Serve(s.ready)
 	}

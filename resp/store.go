@@ -19,7 +19,8 @@ type Store interface {
 	// limit has passed. giveUp has it called soon; it is nil, and nothing was
 	// done, if the requests cannot be taken at once. after is called behind done, on
 	// the same goroutine, when others whose results came at the same time have been
-	// told as well.
+	// told as well. The lists of requests and commands are the caller's again when
+	// done is called.
 	Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) (giveUp func())
 	// ReadIndex waits until this node's state holds everything that was
 	// committed anywhere before the call.

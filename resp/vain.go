@@ -35,16 +35,12 @@ func (r *run) seemVain(items []item) bool {
 	if r.vain < tryAfter || len(items) > viewReads {
 		return false
 	}
-	bytes := 0
 	for i := range items {
 		if e := items[i].entry; e != nil && e.spec.Is(command.Module) {
 			return false
 		}
-		for _, arg := range items[i].args {
-			bytes += len(arg)
-		}
 	}
-	return bytes <= tryBytes
+	return argBytes(items) <= tryBytes
 }
 
 // inVain carries out writes on the state that this node has, as long as they

@@ -19,7 +19,7 @@ import (
 
 func newGroup(t *testing.T) *Group {
 	t.Helper()
-	g, err := New(2, func(int) {})
+	g, err := New(2, Hooks{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,7 +273,7 @@ func TestLastWords(t *testing.T) {
 // A loop says when it has served all that came at once: after each of these.
 func TestALoopTellsTheEndOfATurn(t *testing.T) {
 	var served, turned atomic.Int64 // the last of the connections, and when it was the last
-	g, err := New(1, func(loop int) { turned.Store(served.Load() + int64(loop)) })
+	g, err := New(1, Hooks{Turned: func(loop int) { turned.Store(served.Load() + int64(loop)) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -314,5 +314,36 @@ func TestWhoeverRestsCanBeWoken(t *testing.T) {
 				t.Error("it rests although it was woken")
 			}
 		})
+	}
+}
+
+// There are lulls although more has come after each turn.
+func TestABusyLoopHasLulls(t *testing.T) {
+	var served, lulls atomic.Int64
+	g, err := New(1, Hooks{Lull: func(int) bool { lulls.Add(1); return false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	c, client := connect(t, g)
+	defer c.Close()
+	const wanted = 10
+	seen := make(chan int64, 1)
+	again := func() {
+		for !c.Rest() {
+			_, _ = c.TryRead(make([]byte, 2))
+		}
+		_, _ = client.Write([]byte("x"))
+	}
+	c.Serve(func(int) {
+		if served.Add(1) > wanted*lullEvery {
+			seen <- lulls.Load()
+			return
+		}
+		again()
+	})
+	again()
+	if n := <-seen; n < wanted {
+		t.Errorf("%d lulls in %d turns", n, served.Load())
 	}
 }

@@ -24,3 +24,14 @@ import "errors"
 
 // ErrAgain is what TryRead fails with when there is nothing to read yet.
 var ErrAgain = errors.New("no input yet")
+
+// Hooks are what a loop calls between connections, with its number from 0. Each may
+// be nil.
+type Hooks struct {
+	// Turned is called when it has served all that came at once, or some that took long.
+	Turned func(loop int)
+	// Lull is called after a turn when nothing more has come, and every few turns if
+	// something always has. It may wait, as all connections of the loop do then, and
+	// says whether it has.
+	Lull func(loop int) (waited bool)
+}

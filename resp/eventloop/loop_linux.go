@@ -13,15 +13,21 @@ import (
 
 // Group is some loops, among which connections are shared out.
 type Group struct {
+	hooks Hooks
 	loops []*loop
 	next  atomic.Uint32
 	rings []*ring // none where the system has none for this process
 }
 
-// New starts n loops, which run until Close. Each calls turned, with its number
-// from 0, when it has served all that came at once, or some that took long.
-func New(n int, turned func(loop int)) (*Group, error) {
-	g := &Group{}
+// New starts n loops, which run until Close.
+func New(n int, hooks Hooks) (*Group, error) {
+	if hooks.Turned == nil {
+		hooks.Turned = func(int) {}
+	}
+	if hooks.Lull == nil {
+		hooks.Lull = func(int) bool { return false }
+	}
+	g := &Group{hooks: hooks}
 	for range n + ringsBeside {
 		r, err := newRing()
 		if err != nil {
@@ -30,7 +36,7 @@ func New(n int, turned func(loop int)) (*Group, error) {
 		g.rings = append(g.rings, r)
 	}
 	for i := range n {
-		l, err := newLoop(g, i, turned)
+		l, err := newLoop(g, i)
 		if err != nil {
 			g.Close()
 			return nil, err
@@ -93,7 +99,7 @@ func duplicate(conn *net.TCPConn) (fd int, err error) {
 type loop struct {
 	group  *Group
 	number int
-	turned func(loop int)
+	turns  int // since the last lull
 
 	epoll int
 	bell  int // an eventfd that ends it
@@ -108,7 +114,7 @@ type loop struct {
 // syscall.EPOLLET is negative.
 const everything = syscall.EPOLLIN | syscall.EPOLLOUT | syscall.EPOLLRDHUP | syscall.EPOLLET&0xffffffff
 
-func newLoop(group *Group, number int, turned func(int)) (*loop, error) {
+func newLoop(group *Group, number int) (*loop, error) {
 	epoll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, os.NewSyscallError("epoll_create1", err)
@@ -118,7 +124,7 @@ func newLoop(group *Group, number int, turned func(int)) (*loop, error) {
 		syscall.Close(epoll)
 		return nil, os.NewSyscallError("eventfd2", errno)
 	}
-	l := &loop{group: group, number: number, turned: turned, epoll: epoll, bell: int(bell), ended: make(chan struct{}), conns: map[int32]*Conn{}}
+	l := &loop{group: group, number: number, epoll: epoll, bell: int(bell), ended: make(chan struct{}), conns: map[int32]*Conn{}}
 	if err := syscall.EpollCtl(epoll, syscall.EPOLL_CTL_ADD, l.bell, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(l.bell)}); err != nil {
 		syscall.Close(epoll)
 		syscall.Close(l.bell)
@@ -173,7 +179,7 @@ func (l *loop) run() {
 	events := make([]syscall.EpollEvent, ringSize)
 	owned := make([]*Conn, 0, ringSize)
 	for last := false; !last; {
-		n := l.wait(events)
+		n := l.next(events)
 		for i := range events[:n] {
 			if int(events[i].Fd) == l.bell {
 				last = true
@@ -196,23 +202,41 @@ func (l *loop) serve(owned []*Conn) {
 	began := time.Now()
 	for i, c := range owned {
 		if i%8 == 7 && time.Since(began) > longTurn {
-			l.turned(l.number)
+			l.group.hooks.Turned(l.number)
 			began = time.Now()
 		}
 		c.ready(l.number)
 	}
-	l.turned(l.number)
+	l.group.hooks.Turned(l.number)
 }
 
-// wait gives what has happened. While it blocks, its thread holds one of the
+// lullEvery is after how many turns there is a lull at the latest.
+const lullEvery = 8
+
+// next gives what has happened since the last turn.
+func (l *loop) next(events []syscall.EpollEvent) int {
+	l.turns++
+	due := l.turns == lullEvery
+	if !due {
+		if n := poll(l.epoll, events); n > 0 {
+			return n
+		}
+	}
+	l.turns = 0
+	if waited := l.group.hooks.Lull(l.number); waited || due {
+		if n := poll(l.epoll, events); n > 0 {
+			return n
+		}
+	}
+	return l.wait(events)
+}
+
+// wait waits until something happens. While it blocks, its thread holds one of the
 // runtime's processors until the runtime takes it away, for which it may take
 // 10 ms, while others who were woken have none. So before it does, those who
 // were woken here come first, and it does not block for long as long as there
 // was something to do a moment ago.
 func (l *loop) wait(events []syscall.EpollEvent) int {
-	if n := poll(l.epoll, events); n > 0 {
-		return n
-	}
 	runtime.Gosched()
 	if n := poll(l.epoll, events); n > 0 {
 		return n

@@ -11,7 +11,7 @@ import (
 type Group struct{}
 
 // New fails.
-func New(int, func(int)) (*Group, error) { return nil, errors.ErrUnsupported }
+func New(int, Hooks) (*Group, error) { return nil, errors.ErrUnsupported }
 
 // Take fails.
 func (*Group) Take(*net.TCPConn) (*Conn, error) { return nil, errors.ErrUnsupported }

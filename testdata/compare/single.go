@@ -159,7 +159,7 @@ func besideRedis(binary string, fn func() error) error {
 // compareSingle prints a table of both servers. In each round one load after
 // the other runs on both, one right after the other.
 func compareSingle(loads []load, rounds, requests int) error {
-	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
+	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | in half of the rounds |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range loads {
 		var ours, theirs []measured
 		if l.before != nil {
@@ -181,15 +181,27 @@ func compareSingle(loads []load, rounds, requests int) error {
 				*side.into = append(*side.into, m)
 			}
 		}
+		ratio := ratios(ours, theirs)
 		p, r := middle(ours), middle(theirs)
-		fmt.Printf("| %s | %d | %d | %.0f | %.1f ms | %.0f ms | %.0f | %.1f ms | %.0f ms | %.2f × |\n",
-			l.name, l.clients, l.pipeline, p.perSecond, p.p99, p.max, r.perSecond, r.p99, r.max, p.perSecond/r.perSecond)
+		fmt.Printf("| %s | %d | %d | %.0f | %.1f ms | %.0f ms | %.0f | %.1f ms | %.0f ms | %.2f × | %.2f to %.2f |\n",
+			l.name, l.clients, l.pipeline, p.perSecond, p.p99, p.max, r.perSecond, r.p99, r.max, ratio[rounds/2], ratio[rounds/4], ratio[rounds-1-rounds/4])
 	}
 	return nil
 }
 
 // measured is the outcome of one run of redis-benchmark; p99 and max are in ms.
 type measured struct{ perSecond, p99, max float64 }
+
+// ratios gives that of each round, the smallest first. A machine's speed changes less
+// within a round than between them.
+func ratios(ours, theirs []measured) []float64 {
+	all := make([]float64, len(ours))
+	for i := range all {
+		all[i] = ours[i].perSecond / theirs[i].perSecond
+	}
+	sort.Float64s(all)
+	return all
+}
 
 func middle(all []measured) measured {
 	sort.Slice(all, func(i, j int) bool { return all[i].perSecond < all[j].perSecond })

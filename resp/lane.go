@@ -16,6 +16,7 @@ type lane struct {
 
 	only     bool          // there is no other loop
 	steady   int           // convoys since the loop has served anything but short writes
+	crowded  bool          // the last of them was of several connections
 	behind   bool          // it has stopped waiting for a convoy, and not heard of it since
 	answered chan struct{} // capacity 1: the convoy that it waits for, or did, is
 	limit    *time.Timer
@@ -74,7 +75,7 @@ func (l *lane) send() bool {
 	if c == nil {
 		return false
 	}
-	l.convoy, l.steady = nil, min(l.steady+1, steadyAfter)
+	l.convoy, l.steady, l.crowded = nil, min(l.steady+1, steadyAfter), len(c.members) > 1
 	return c.send()
 }
 
@@ -108,7 +109,7 @@ func (l *lane) lull() (waited bool) {
 // worthWaiting says whether the loop is to wait for what it has gathered. A node that
 // is not current without asking has others to send to while its disk writes.
 func (l *lane) worthWaiting() bool {
-	if l.convoy == nil || len(l.convoy.members) == 1 {
+	if l.convoy == nil || len(l.convoy.members) == 1 && !l.crowded {
 		return false
 	}
 	select {

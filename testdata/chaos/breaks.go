@@ -17,7 +17,7 @@ var breaks = map[string]patch{
 		"if err := n.confirmLead(term, asked); err != nil {", "if err := error(nil); asked == 0 {"},
 	"standing": {"an answer to an old heartbeat says that a leader still leads", "node/readindex.go",
 		"if yes {\n", "if yes || true {\n"},
-	"reseed": {"readers see the table while entries are carried out again on it", "node/node.go",
+	"reseed": {"readers see the table while entries are carried out again on it", "node/read.go",
 		"promised := n.applied.index.Load()\n\treturn n.db.View", "promised := uint64(0)\n\treturn n.db.View"},
 	"new-clock": {"a new leader takes its machine's clock for the time", "node/leader.go",
 		"n.takeUpTime(term)", "n.clock.start(term, max(n.readClock(), n.opt.wall().UnixMilli()))"},

@@ -1,0 +1,274 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// TestHugeFigures fills a node with PARLOR_HUGE gigabytes of values of 1 to 7 KB,
+// half of them in order and the rest not, reads and writes them at random,
+// starts it anew and has it compact its table. It looks at the memory that is
+// the node's own all the time, which must stay below 1 GB.
+func TestHugeFigures(t *testing.T) {
+	gigabytes, err := strconv.ParseFloat(os.Getenv("PARLOR_HUGE"), 64)
+	if err != nil {
+		t.Skip("set PARLOR_HUGE to how many gigabytes the figures are wanted for")
+	}
+	t.Setenv("GOMEMLIMIT", "1GiB") // as on a small machine
+	g := startGroup(t, 1, nil)
+	m := g.members[0]
+	memory := watchMemory(t, m)
+	h := &huge{m: m, values: int(gigabytes * (1 << 30) / hugeValue)}
+	defer h.progress(t, memory)()
+	begun := time.Now()
+	h.fill(t, 0, h.values/2, func(i int) int { return i })
+	t.Logf("%.1f GB written in order in %.0f s; %d times told to wait", gigabytes/2, time.Since(begun).Seconds(), h.busy.Load())
+	begun = time.Now()
+	h.fill(t, h.values/2, h.values, func(i int) int { return h.values/2 + scattered(i-h.values/2, h.values-h.values/2) })
+	t.Logf("%.1f GB written out of order in %.0f s; %d times told to wait", gigabytes/2, time.Since(begun).Seconds(), h.busy.Load())
+	waitCheckpoint(t, m)
+	h.tell(t, memory)
+
+	h.use(t, 30*time.Second)
+	t.Logf("%s", memory)
+	if err := m.kill(); err != nil {
+		t.Fatal(err)
+	}
+	begun = time.Now()
+	g.mustStart(t, m)
+	t.Logf("ready %.1f s after the start of a node that was killed", time.Since(begun).Seconds())
+	h.use(t, 15*time.Second)
+	h.tell(t, memory)
+
+	begun = time.Now()
+	h.shrink(t)
+	t.Logf("three values in five removed in %.0f s", time.Since(begun).Seconds())
+	compacted := gauges(t.Context(), m)["parlor_table_compactions_total"]
+	begun = time.Now()
+	for gauges(t.Context(), m)["parlor_table_compactions_total"] == compacted {
+		if time.Since(begun) > 30*time.Minute {
+			t.Fatal("the table is not compacted")
+		}
+		h.use(t, 15*time.Second)
+	}
+	t.Logf("compacted after %.0f s", time.Since(begun).Seconds())
+	h.tell(t, memory)
+	h.check(t)
+	if most := memory.most(); most > 1<<30 {
+		t.Errorf("the node took %d MB of memory of its own, more than 1 GB", most>>20)
+	}
+}
+
+// hugeValue is how many bytes a value of TestHugeFigures has on average.
+const hugeValue = 4 << 10
+
+func hugeSize(i int) int { return hugeValue/4 + i*7919%(3*hugeValue/2) }
+
+type huge struct {
+	m      *member
+	values int
+	busy   atomic.Int64 // times that a write was refused because checkpoints did not keep up, or timed out
+}
+
+func hugeKey(i int) string { return fmt.Sprintf("huge:%09d", i) }
+
+// hugeText is the value at a key: nothing that compresses, and told apart.
+func hugeText(i int) string {
+	size := hugeSize(i)
+	b := make([]byte, 0, size+24)
+	r := rand.New(rand.NewPCG(uint64(i), 1))
+	b = strconv.AppendInt(b, int64(i), 10)
+	for len(b) < size {
+		u := r.Uint64()
+		b = append(b, byte(u), byte(u>>8), byte(u>>16), byte(u>>24), byte(u>>32), byte(u>>40), byte(u>>48), byte(u>>56))
+	}
+	return string(b[:size])
+}
+
+// scattered gives each number below n once, in an order that jumps about.
+func scattered(i, n int) int { return int(uint64(i) * 2_654_435_761 % uint64(n)) }
+
+func (h *huge) fill(t *testing.T, from, to int, number func(i int) int) {
+	t.Helper()
+	var writers sync.WaitGroup
+	const parallel, some = 8, 64
+	for w := range parallel {
+		writers.Go(func() {
+			c := dialRaw(t, h.m.resp)
+			defer c.close()
+			for at := from + w*some; at < to; at += parallel * some {
+				for left := numbers(at, min(at+some, to), number); len(left) > 0; {
+					for _, i := range left {
+						c.send("SET", hugeKey(i), hugeText(i))
+					}
+					replies := c.flush(t, len(left))
+					again := left[:0]
+					for j, r := range replies {
+						if mayRetry(r) {
+							h.busy.Add(1)
+							again = append(again, left[j])
+						} else if r[0] != '+' {
+							t.Errorf("writing: %.100s", r)
+							return
+						}
+					}
+					left = again
+				}
+			}
+		})
+	}
+	writers.Wait()
+	if t.Failed() {
+		t.FailNow()
+	}
+}
+
+// progress tells now and then how far it has come, until it is ended.
+func (h *huge) progress(t *testing.T, memory *memoryWatch) (end func()) {
+	stop, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		for {
+			select {
+			case <-time.After(time.Minute):
+				v := gauges(t.Context(), h.m)
+				t.Logf("… the table is %.1f GB, rows in memory %.0f MB; %s", v["parlor_table_bytes"]/(1<<30), v["parlor_overlay_bytes"]/(1<<20), memory)
+			case <-stop:
+				return
+			}
+		}
+	}()
+	return func() { close(stop); <-ended }
+}
+
+// mayRetry says whether a write that sets what it sets is to be sent again: it
+// was refused, or its outcome is unknown.
+func mayRetry(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-BUSY")) || bytes.HasPrefix(reply, []byte("-UNKNOWN"))
+}
+
+func numbers(from, to int, number func(i int) int) []int {
+	out := make([]int, 0, to-from)
+	for i := from; i < to; i++ {
+		out = append(out, number(i))
+	}
+	return out
+}
+
+// use reads and writes values at random, four clients as fast as they get
+// answers, one write in four.
+func (h *huge) use(t *testing.T, d time.Duration) {
+	t.Helper()
+	var clients sync.WaitGroup
+	var mu sync.Mutex
+	took := map[string][]time.Duration{}
+	deadline := time.Now().Add(d)
+	for range 4 {
+		clients.Go(func() {
+			c := dialRaw(t, h.m.resp)
+			defer c.close()
+			mine := map[string][]time.Duration{}
+			for time.Now().Before(deadline) {
+				i, what := rand.IntN(h.values), "GET"
+				begun := time.Now()
+				if rand.IntN(4) == 0 {
+					what = "SET"
+					if !h.stays(i) {
+						i -= i % 5
+					}
+					c.send("SET", hugeKey(i), hugeText(i))
+				} else {
+					c.send("GET", hugeKey(i))
+				}
+				r := c.flush(t, 1)[0]
+				if r[0] == '-' {
+					if !mayRetry(r) {
+						t.Errorf("%s: %.100s", what, r)
+						return
+					}
+					h.busy.Add(1)
+					continue
+				}
+				mine[what] = append(mine[what], time.Since(begun))
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for what, all := range mine {
+				took[what] = append(took[what], all...)
+			}
+		})
+	}
+	clients.Wait()
+	doing := "alone"
+	if v := gauges(t.Context(), h.m); v["parlor_table_compaction_running"] > 0 {
+		doing = "beside a compaction"
+	}
+	for _, what := range []string{"GET", "SET"} {
+		all := took[what]
+		if len(all) == 0 {
+			continue
+		}
+		slices.Sort(all)
+		at := func(share float64) time.Duration {
+			return all[int(share*float64(len(all)-1))].Round(10 * time.Microsecond)
+		}
+		t.Logf("%s of a random value, %s: %.0f a second, p50 %v, p99 %v, longest %v", what, doing, float64(len(all))/d.Seconds(), at(0.5), at(0.99), at(1))
+	}
+}
+
+// stays says which values shrink leaves.
+func (h *huge) stays(i int) bool { return i%5 < 2 }
+
+func (h *huge) shrink(t *testing.T) {
+	t.Helper()
+	c := dialRaw(t, h.m.resp)
+	defer c.close()
+	for i := 0; i < h.values; {
+		n := 0
+		for ; n < 500 && i < h.values; i++ {
+			if !h.stays(i) {
+				c.send("DEL", hugeKey(i))
+				n++
+			}
+		}
+		for _, r := range c.flush(t, n) {
+			if r[0] == '-' {
+				t.Fatalf("removing: %.100s", r)
+			}
+		}
+	}
+}
+
+// check reads some of all values and compares them.
+func (h *huge) check(t *testing.T) {
+	t.Helper()
+	c := dialRaw(t, h.m.resp)
+	defer c.close()
+	for range 20_000 {
+		i := rand.IntN(h.values)
+		c.send("GET", hugeKey(i))
+		r := c.flush(t, 1)[0]
+		want := fmt.Sprintf("$%d\r\n%s\r\n", hugeSize(i), hugeText(i))
+		if !h.stays(i) {
+			want = "$-1\r\n"
+		}
+		if string(r) != want {
+			t.Fatalf("value %d is %.40q…, want %.40q…", i, r, want)
+		}
+	}
+}
+
+func (h *huge) tell(t *testing.T, memory *memoryWatch) {
+	t.Helper()
+	v := gauges(t.Context(), h.m)
+	t.Logf("the table is %.1f GB, %.1f GB of it free; folder %.1f GB; %s", v["parlor_table_bytes"]/(1<<30), v["parlor_table_free_pages"]*4096/(1<<30),
+		float64(folderSize(t, h.m.dataDir))/(1<<30), memory)
+}

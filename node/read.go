@@ -1,0 +1,126 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/storage"
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
+
+// ReadIndex returns when this member's state holds everything that was
+// committed anywhere before the call: what is read then is linearizable. It
+// fails with an error that is command.ErrNoLeader, and says that it is about a
+// read, if no majority answers in time.
+func (n *Node) ReadIndex(ctx context.Context) error {
+	if err := n.serves(); err != nil {
+		return err
+	}
+	n.metrics.readIndexes.Inc()
+	index, ok := n.soleReadIndex()
+	if !ok {
+		var err error
+		if index, err = n.reads.index(ctx); err != nil {
+			return err
+		}
+	}
+	return n.WaitApplied(ctx, index)
+}
+
+// Current says whether ReadIndex would return at once.
+func (n *Node) Current() bool {
+	if n.serves() != nil {
+		return false
+	}
+	index, ok := n.soleReadIndex()
+	return ok && n.Applied() >= index
+}
+
+// CatchUp is ReadIndex for who does not wait: done is called with its error,
+// once, on a goroutine that tells all such and must not be held up, after no
+// longer than about limit. giveUp has it called at once; it is nil, and nothing
+// was done, if this member does not serve. after is called as by Submit.
+func (n *Node) CatchUp(limit time.Duration, done func(error), after func()) (giveUp func()) {
+	if n.serves() != nil {
+		return nil
+	}
+	n.metrics.readIndexes.Inc()
+	r := &reader{done: done, after: after}
+	if n.reads.join(r) == nil {
+		return nil
+	}
+	timer := time.AfterFunc(limit, r.giveUp)
+	if r.limit.Store(timer); r.told.Load() {
+		timer.Stop()
+	}
+	return r.giveUp
+}
+
+// View calls fn with the keys as they are on this member now. Writes wait for
+// fn: it must take microseconds, and neither block nor call the node.
+func (n *Node) View(fn func(tx *keyspace.Tx) error) error {
+	if err := n.serves(); err != nil {
+		return err
+	}
+	promised := n.applied.index.Load()
+	return n.db.View(func(rows storage.Reader, st storage.State) error {
+		if st.Index < promised {
+			return errReseeding
+		}
+		tx, _ := n.readers.Get().(*keyspace.Tx)
+		if tx == nil {
+			tx = new(keyspace.Tx)
+		}
+		tx.RenewReader(rows, n.readTime.at(st.Clock))
+		err := fn(tx)
+		n.readers.Put(tx)
+		return err
+	})
+}
+
+// errReseeding is told to readers while the table is one of an earlier entry than
+// they have been promised: a reseed has put it there, and carries the entries
+// since out again. It is command.ErrNoLeader to those who only want to know
+// whether to try again or elsewhere.
+var errReseeding error = refused{fault.New(fault.Busy, "this node is being given the group's state and is about to serve again; try again, or another node")}
+
+// look is View for the member itself, which goes on in quarantine and while the
+// state is being replaced.
+func (n *Node) look(fn func(tx *keyspace.Tx) error) error {
+	return n.db.View(func(rows storage.Reader, st storage.State) error {
+		return fn(keyspace.NewReader(rows, n.readTime.at(st.Clock)))
+	})
+}
+
+// Walk is View for reads that take longer: fn sees one instant and holds
+// nobody up, for up to 30 seconds.
+func (n *Node) Walk(fn func(tx *keyspace.Tx) error) error {
+	if err := n.serves(); err != nil {
+		return err
+	}
+	promised := n.applied.index.Load() // before: what is written from now on is not seen
+	return n.db.Walk(func(rows storage.Reader, st storage.State) error {
+		if st.Index < promised {
+			return errReseeding
+		}
+		return fn(keyspace.NewReader(rows, n.readTime.at(st.Clock)))
+	})
+}
+
+// readClock is the group's time as of now.
+func (n *Node) readClock() int64 { return n.readTime.at(n.db.State().Clock) }
+
+// Applied is the log index that this member's state is as of.
+func (n *Node) Applied() uint64 { return n.applied.index.Load() }
+
+// WaitApplied returns when Applied is at least index.
+func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
+	return n.applied.wait(ctx, index)
+}
+
+// Watch has fn called after changes, in their order, with the keys to which
+// entries were added; nil: anything may have changed. Readers see the changes
+// by then. Calls come one at a time, on a goroutine of this watcher; while fn
+// is busy, changes gather into one call. cancel does not wait for fn.
+func (n *Node) Watch(fn func(touched []string)) (cancel func()) { return n.watchers.watch(fn) }

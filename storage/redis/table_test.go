@@ -72,6 +72,7 @@ func (n *node) checkpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Release()
+	defer n.db.Hurry()() // nobody writes for whom it would rest
 	if err := c.Write(storage.Meta{Index: c.State().Index}); err != nil {
 		t.Fatal(err)
 	}

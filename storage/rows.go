@@ -155,13 +155,18 @@ func (c *fileCursor) move(k, v []byte, direction int) (key, value []byte) {
 // rowWriter puts rows into the rows of a transaction that writes.
 type rowWriter struct {
 	bucket *bbolt.Bucket
-	memory []byte // for values with their sums; used until the end of the transaction
+	memory []byte // the last piece for values with their sums; all are used until the end of the transaction
 }
 
 // put writes a row, or removes it if the value is nil.
 func (w *rowWriter) put(key, value []byte) error {
 	if value == nil {
 		return w.bucket.Delete(key)
+	}
+	// The transaction refers to all that was put: memory that grew by copying would be
+	// held five times over.
+	if need := len(value) + sumSize; need > cap(w.memory)-len(w.memory) {
+		w.memory = make([]byte, 0, max(need, min(2*cap(w.memory), 2*stepBytes)))
 	}
 	at := len(w.memory)
 	w.memory = append(w.memory, value...)

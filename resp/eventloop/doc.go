@@ -10,7 +10,8 @@
 // At any time a connection has an owner, or it rests. The owner gives it up
 // with Rest; when input comes to a connection that rests, the loop calls the
 // function that Serve was given, which owns it from then on. That function must
-// not wait for anything: all connections of the loop would.
+// not wait for anything: all connections of the loop would. Who wants just that has
+// Hooks.Lull.
 //
 // A call of the system costs more than what it does for a short message. So a loop
 // reads from all connections whose input came at once in one call, and Write writes

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -232,6 +233,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	}
 	mark, hash := x.batch.Mark(), f.state.Hash
 	f.call.Op = op
+	x.tx.Forget()
 	x.tx.Select(spec.Database(x.db))
 	// Each command has its own sequence: what one draws does not depend on
 	// whether those before it ran.
@@ -257,7 +259,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	}
 	if x.recording {
 		if changes := x.tx.Changes(); len(changes) > 0 {
-			f.effects = append(f.effects, command.Effect{Args: args, Reply: reply, Changes: changes, Request: x.request})
+			f.effects = append(f.effects, command.Effect{Args: slices.Clone(args), Reply: reply, Changes: changes, Request: x.request})
 		}
 	}
 	return reply, f.checkLevel()

@@ -31,7 +31,8 @@ func CheckEntry(b []byte) error {
 func CheckItems(b []byte, items int) error {
 	var it Item
 	r := reader{items: items, rest: b}
-	for {
+	for args := make([][]byte, 4*usualArgs); ; {
+		r.args = args
 		more, err := r.next(&it)
 		if err != nil || !more {
 			return err
@@ -66,7 +67,7 @@ type reader struct {
 	seed  uint64
 	items int      // left
 	rest  []byte   // encoded items
-	args  [][]byte // to cut argument lists from: commands may keep theirs
+	args  [][]byte // to cut argument lists from
 }
 
 // openEntry checks an entry's frame and begins to read it.
@@ -151,12 +152,15 @@ func (r *reader) decode(b []byte, it *Item) error {
 	return d.err
 }
 
+// usualArgs is how many arguments most commands have at most.
+const usualArgs = 5
+
 // cut gives a list of n arguments. The lists of several commands share one
 // allocation.
 func (r *reader) cut(n int) command.Args {
-	const usual, most = 4, 512
+	const most = 512
 	if n > len(r.args) {
-		r.args = make([][]byte, max(n, min(usual*(r.items+1), most)))
+		r.args = make([][]byte, max(n, min(usualArgs*(r.items+1), most)))
 	}
 	args := r.args[:n:n]
 	r.args = r.args[n:]

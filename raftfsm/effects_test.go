@@ -79,3 +79,26 @@ func TestEffectsOfAnExpiredKey(t *testing.T) {
 		t.Errorf("told\n%s", got)
 	}
 }
+
+// An entry's commands are decoded some at a time, into the same memory, and only a few
+// of their keys stay decoded.
+func TestEffectsOfALongEntry(t *testing.T) {
+	const n, keys = 3 * windowCommands, 20
+	a := newMember(t, alice)
+	var told []command.Effect
+	a.fsm.cfg.Effects = func(_ uint64, effects []command.Effect) { told = append(told, effects...) }
+	a.fsm.Record(true)
+	var items []Item
+	for i := range n {
+		items = append(items, request(alice, 1, uint64(i+1), cmd("RPUSH", fmt.Sprint(i%keys), fmt.Sprint(i))))
+	}
+	a.apply(entry(1, items...))
+	if len(told) != n {
+		t.Fatalf("%d effects of %d commands", len(told), n)
+	}
+	for i, e := range told {
+		if got, want := fmt.Sprintf("%s %d", e.Args, e.Reply.Int), fmt.Sprintf("[RPUSH %d %d] %d", i%keys, i, i/keys+1); got != want {
+			t.Fatalf("told %s, want %s", got, want)
+		}
+	}
+}

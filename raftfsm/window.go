@@ -6,6 +6,7 @@ import "github.com/parlorchat/parlor/storage/keyspace"
 // that the table can fetch the keys of all of them at the same time.
 type window struct {
 	items [windowCommands]Item
+	args  [windowCommands * usualArgs][]byte // their lists of arguments, as far as these fit
 }
 
 // windowCommands is how many commands are enough.
@@ -13,6 +14,7 @@ const windowCommands = 64
 
 // fill decodes the next items, gives their number, and says whether more may follow.
 func (w *window) fill(e *reader, tx *keyspace.Tx) (n int, more bool, err error) {
+	e.args = w.args[:]
 	for commands := 0; commands < windowCommands; n++ {
 		it := &w.items[n]
 		if more, err = e.next(it); err != nil || !more {
@@ -32,6 +34,7 @@ func (w *window) fill(e *reader, tx *keyspace.Tx) (n int, more bool, err error) 
 // forget lets go of the first n items' commands. What stood in a place that few entries
 // reach would keep its whole entry in memory, for as long as the process runs.
 func (w *window) forget(n int) {
+	clear(w.args[:])
 	for i := range w.items[:n] {
 		clear(w.items[i].Request.Commands)
 		clear(w.items[i].Request.Watches)

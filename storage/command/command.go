@@ -55,8 +55,9 @@ type Spec struct {
 	Prepare func(args [][]byte) ([][]byte, error)
 
 	// Run carries the command out. args[0] is the name as the client wrote
-	// it; the arity has been checked. The arguments may be kept. If it returns
-	// an error, whatever it wrote is undone and the error is the reply.
+	// it; the arity has been checked. Each argument may be kept, the list of
+	// them not. If it returns an error, whatever it wrote is undone and the
+	// error is the reply.
 	Run func(c *Call, args [][]byte) (Reply, error)
 }
 

@@ -38,8 +38,8 @@ type object struct {
 	storedCount  int64 // what the meta row has of count
 }
 
-// objects are those that one entry's commands have to do with. They lie side by
-// side, and their memory is used again for the next entry.
+// objects are those that a writer's last commands had to do with. They lie side by
+// side, and their memory is used again for the next ones.
 type objects struct {
 	pieces [][]object // all of objectsAtOnce
 	n      int
@@ -47,7 +47,7 @@ type objects struct {
 
 const (
 	objectsAtOnce = 64
-	// manyObjects is how many an entry may have without giving up memory.
+	// manyObjects is how many a command may have without giving up memory.
 	manyObjects = 2048
 )
 
@@ -64,7 +64,7 @@ func (l *objects) add() *object {
 // forget empties the list.
 func (l *objects) forget() {
 	for i := 0; i*objectsAtOnce < l.n; i++ {
-		clear(l.pieces[i])
+		clear(l.pieces[i][:min(l.n-i*objectsAtOnce, objectsAtOnce)])
 	}
 	l.n = 0
 	if len(l.pieces)*objectsAtOnce > manyObjects {

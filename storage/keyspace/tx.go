@@ -139,9 +139,12 @@ func (t *Tx) RenewReader(rows storage.Reader, now int64) {
 	t.first.row = row
 }
 
-// Forget begins a new command of a reader, which uses the memory of the object
-// that the one before has read first. What that has returned lives on.
+// Forget begins a new command, which may use the memory of objects that those before
+// have read. What these have returned lives on.
 func (t *Tx) Forget() {
+	if t.made.n >= fewObjects {
+		t.reuseObjects()
+	}
 	if t.last == nil {
 		return
 	}
@@ -162,13 +165,22 @@ func NewWriter(rows storage.Writer, now int64, index uint64, hash *storage.Hash)
 // Renew makes t, the zero Tx or a writer whose entry is done, the window of
 // another entry's commands, as NewWriter would, and uses its memory again.
 func (t *Tx) Renew(rows storage.Writer, now int64, index uint64, hash *storage.Hash) {
-	cache, made := t.cache, t.made
-	if cache == nil || len(cache) > manyObjects { // clearing one that has grown would take time for ever
-		cache = map[string]*object{}
+	t.reuseObjects()
+	*t = Tx{rows: rows, w: rows, now: now, index: index, hash: hash, cache: t.cache, made: t.made, buf: t.buf[:0], copies: t.copies, expected: t.expected}
+}
+
+// fewObjects is how many a writer keeps from one command to the next: so many stay in
+// the processor's cache, and a map finds them without a table.
+const fewObjects = 8
+
+// reuseObjects forgets those of a writer: the rows have all that they say.
+func (t *Tx) reuseObjects() {
+	if t.cache == nil || t.made.n > objectsAtOnce { // clearing one that has grown would take time for ever
+		t.cache = map[string]*object{}
 	}
-	clear(cache)
-	made.forget()
-	*t = Tx{rows: rows, w: rows, now: now, index: index, hash: hash, cache: cache, made: made, buf: t.buf[:0], copies: t.copies, expected: t.expected}
+	clear(t.cache)
+	t.made.forget()
+	t.counted = nil
 }
 
 // Reset forgets what the Tx remembers of rows that were rolled back. Names of

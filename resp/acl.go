@@ -201,7 +201,7 @@ func (s *session) enter() {
 	u := s.server.user(defaultUser)
 	open := u.on && u.nopass && s.server.trusts(u, s.guard.RemoteAddr())
 	if !open && s.authenticated() { // what was answered must not count as a stranger's
-		s.sendAhead()
+		s.pushReplies()
 		_ = s.guard.out.awaitRoom(1)
 	}
 	s.user.Store(nil)

@@ -191,7 +191,6 @@ func (s *session) await(b blockedCall) command.Reply {
 	s.pushReplies() // what was answered before must not wait with this command
 	s.sendInvalidations()
 	defer s.holdInvalidations()
-	s.out = getBuffer()
 	var timeout <-chan time.Time
 	if b.limit > 0 {
 		timeout = time.After(time.Until(began.Add(b.limit)))

@@ -132,7 +132,7 @@ func (s *session) listen(kind audience, word string, names [][]byte) error {
 	if int(c.counts[kind].Load())+len(names) > maxSubscriptions {
 		return errTooManySubs
 	}
-	s.sendAhead()
+	s.pushReplies()
 	if err := s.server.pubsub.subscribe(c, kind, word, names); err != nil {
 		s.broken = true
 	}
@@ -145,7 +145,7 @@ func (s *session) listen(kind audience, word string, names [][]byte) error {
 
 func (s *session) unlisten(kind audience, word string, names [][]byte) {
 	c := s.listener()
-	s.sendAhead()
+	s.pushReplies()
 	if err := s.server.pubsub.unsubscribe(c, kind, word, names); err != nil {
 		s.broken = true
 	}
@@ -168,12 +168,6 @@ func (s *session) listener() *subscriber {
 		s.hears.Store(c)
 	}
 	return c
-}
-
-// sendAhead sends what was emitted so far.
-func (s *session) sendAhead() {
-	s.pushReplies()
-	s.out = getBuffer()
 }
 
 // subscriptions tells how many the connection has of all kinds, from any

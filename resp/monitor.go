@@ -28,7 +28,7 @@ func monitorCommands() []local {
 // monitor answers before the first command is shown, and whatever comes after
 // the answer is.
 func (s *session) monitor([][]byte) (command.Reply, error) {
-	s.sendAhead()
+	s.pushReplies()
 	s.emit(command.OK)
 	m := &s.server.monitors
 	m.mu.Lock()
@@ -41,7 +41,7 @@ func (s *session) monitor([][]byte) (command.Reply, error) {
 	s.guard.patient = true
 	s.monitoring.Store(true)
 	answer := s.out // there is room: what was answered before has been sent
-	s.out = getBuffer()
+	s.out = nil
 	return noReply, s.guard.out.push(answer, s.server.live.hardLimit(classPubsub))
 }
 

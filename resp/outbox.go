@@ -352,12 +352,23 @@ func (o *outbox) write(batch []frames) error {
 // Reply buffers go round: a session fills one, the outbox writes it.
 const pooledBuffer = 64 << 10
 
-var bufferPool = sync.Pool{New: func() any { b := make([]byte, 0, 4096); return &b }}
+// A pool takes pointers. Those of buffers that are out go round as well, in handlePool.
+var (
+	bufferPool = sync.Pool{New: func() any { b := make([]byte, 0, 4096); return &b }}
+	handlePool = sync.Pool{New: func() any { return new([]byte) }}
+)
 
-func getBuffer() []byte { return (*bufferPool.Get().(*[]byte))[:0] }
+func getBuffer() (b []byte) {
+	handle := bufferPool.Get().(*[]byte)
+	b, *handle = (*handle)[:0], nil
+	handlePool.Put(handle)
+	return b
+}
 
 func putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= pooledBuffer {
-		bufferPool.Put(&b)
+		handle := handlePool.Get().(*[]byte)
+		*handle = b
+		bufferPool.Put(handle)
 	}
 }

@@ -83,7 +83,7 @@ func (s *session) awaitResume(e *entry) (held bool) {
 		return false
 	}
 	s.run.flush()
-	s.sendAhead()
+	s.pushReplies()
 	s.held.Store(true)
 	s.server.stats.Blocked.Add(1)
 	hangup, stop := s.guard.watchHangup()

@@ -112,7 +112,6 @@ func (s *session) idle() time.Duration {
 // collect is the first half of serve: what it leaves to be carried out stands
 // in run, which knows already whether this node is current.
 func (s *session) collect(batch [][][]byte) {
-	s.out = getBuffer()
 	s.leaderless = false
 	s.lastUsed.Store(int64(s.server.stopwatch()))
 	s.serving.Store(true)
@@ -151,10 +150,12 @@ func (s *session) emit(r command.Reply) {
 	case replyOff, replySkip:
 		return
 	}
+	if s.out == nil {
+		s.out = getBuffer()
+	}
 	s.out = wire.AppendReply(s.out, r, int(s.proto.Load()))
 	if len(s.out) >= pooledBuffer {
 		s.pushReplies()
-		s.out = getBuffer()
 	}
 }
 

@@ -170,6 +170,7 @@ func (n *Node) serveWrites(conn *tls.Conn) {
 			n.log.Error("a member sent requests that cannot be read", "from", link.PeerID(conn.ConnectionState()), "err", err)
 			return
 		}
+		n.news.want()
 		if n.waitRoom(ctx) != nil || n.inbox.put(ctx, c) != nil {
 			return
 		}

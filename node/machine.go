@@ -230,8 +230,8 @@ func (n *Node) observe(index uint64, touched []string) {
 	n.readTime.advance(st.Clock)
 	n.applied.reach(index)
 	n.followLevel()
-	if n.IsLeader() && n.raft.LastIndex() == st.Index {
-		n.trans.Commit(st.Index, st.Term) // no later entry is going to say it
+	if n.IsLeader() {
+		n.news.committed(int(n.batcher.underWay.Load()))
 	}
 	n.watchers.tell(touched)
 	if touched == nil {

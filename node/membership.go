@@ -396,17 +396,7 @@ func (n *Node) field(key, field string) (value []byte) {
 
 // addresses is where the members are, as far as this one knows.
 func (n *Node) addresses() map[string]string {
-	out := map[string]string{}
-	servers := n.servers()
-	if len(servers) == 0 {
-		out = maps.Clone(n.id.Peers)
-		if out == nil {
-			out = map[string]string{}
-		}
-	}
-	for _, s := range servers {
-		out[string(s.ID)] = string(s.Address)
-	}
+	out := n.configured()
 	for id := range out {
 		if addr := n.book.Find(id); addr != "" {
 			out[id] = addr
@@ -418,22 +408,32 @@ func (n *Node) addresses() map[string]string {
 // configured is where members are by the raft configuration or, before there
 // is one, by what was last known.
 func (n *Node) configured() map[string]string {
+	out := map[string]string{}
 	servers := n.servers()
 	if len(servers) == 0 {
-		return n.id.Peers
+		maps.Copy(out, n.id.Peers)
 	}
-	out := make(map[string]string, len(servers))
 	for _, s := range servers {
 		out[string(s.ID)] = string(s.Address)
 	}
 	return out
 }
 
+// configuredAt is configured for one member, without the map where that can be.
+func (n *Node) configuredAt(id string) string {
+	for _, s := range n.servers() {
+		if string(s.ID) == id {
+			return string(s.Address)
+		}
+	}
+	return n.configured()[id]
+}
+
 // rememberPeers keeps the members' addresses in the data folder, for a member whose log
 // has not told it yet, or cannot. Where somebody says that he is now does not count
 // until the group has recorded it.
 func (n *Node) rememberPeers() {
-	peers := maps.Clone(n.configured())
+	peers := n.configured()
 	delete(peers, n.id.NodeID)
 	if err := n.keep(func(id *folder.Identity) { id.Peers = peers }); err != nil {
 		n.log.Warn("remembering the members' addresses", "err", err)

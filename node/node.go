@@ -48,6 +48,7 @@ type Node struct {
 	pending    *pending
 	inbox      *inbox
 	batcher    *batcher
+	news       commitNews
 	applied    applied
 	watchers   *watchers
 	effects    *effects
@@ -251,8 +252,9 @@ func (n *Node) start(context.Context) error {
 	}
 	n.started = true
 	n.trans.Begin(n.raft)
-	n.book.Follow(n.configured)
+	n.book.Follow(n.configuredAt)
 	n.batcher = &batcher{raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics, outrun: n.db.Outrun, landed: make(chan struct{}, 1)}
+	n.news = commitNews{tell: n.tellCommit}
 	n.gauges(n.opt.Metrics)
 
 	n.background(func() { n.followLeadership(n.ctx.Done()) })

@@ -280,6 +280,7 @@ func (n *Node) answerReadIndex(_ context.Context, _ string, _ []byte) (any, erro
 	if n.lead.term.Load() == 0 {
 		return nil, errNotLeader
 	}
+	n.news.want()
 	return n.leaderRound.index(n.ctx)
 }
 

@@ -14,8 +14,8 @@ import (
 type Book struct {
 	mu        sync.RWMutex
 	announced map[string]string
-	told      map[string]string        // by others, of members that have not announced themselves
-	known     func() map[string]string // by the raft configuration
+	told      map[string]string      // by others, of members that have not announced themselves
+	known     func(id string) string // by the raft configuration
 }
 
 // NewBook is empty.
@@ -23,12 +23,13 @@ func NewBook() *Book {
 	return &Book{
 		announced: map[string]string{},
 		told:      map[string]string{},
-		known:     func() map[string]string { return nil },
+		known:     func(string) string { return "" },
 	}
 }
 
-// Follow sets where to look for what nobody has announced.
-func (b *Book) Follow(known func() map[string]string) {
+// Follow sets where to look for what nobody has announced. known is asked for each
+// of raft's messages, and says "" if it does not know.
+func (b *Book) Follow(known func(id string) (addr string)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.known = known
@@ -61,7 +62,7 @@ func (b *Book) Find(id string) string {
 	addr, known := cmp.Or(b.announced[id], b.told[id]), b.known
 	b.mu.RUnlock()
 	if addr == "" {
-		addr = known()[id]
+		addr = known(id)
 	}
 	return addr
 }

@@ -5,7 +5,7 @@ import "github.com/hashicorp/raft"
 // raft tells followers what is committed with the next entries, or after
 // CommitTimeout if none follow, and a follower's clients wait for that: 5 to 10 ms if
 // it is 5 ms, at which an idle group sends 130 empty appends a second to each
-// follower. So they are told here, at once.
+// follower. So they are told here, when the member says.
 //
 // What is sent is what raft would send then: an append without entries, after
 // the last entry that the follower has taken from this leader in this term.

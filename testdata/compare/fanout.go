@@ -36,18 +36,9 @@ func compareFanouts(rounds int, duration time.Duration) error {
 
 // besides gives the medians of what run measures at the node and at Redis, in turn.
 func besides(rounds int, run func(addr string) (perSecond float64, err error)) (parlor, redis float64, err error) {
-	var ours, theirs []float64
-	for range rounds {
-		for _, side := range []struct {
-			port int
-			into *[]float64
-		}{{nodePort, &ours}, {redisPort, &theirs}} {
-			perSecond, err := run(fmt.Sprintf("127.0.0.1:%d", side.port))
-			if err != nil {
-				return 0, 0, err
-			}
-			*side.into = append(*side.into, perSecond)
-		}
+	ours, theirs, err := inRounds(rounds, func(port int) (float64, error) { return run(fmt.Sprintf("127.0.0.1:%d", port)) })
+	if err != nil {
+		return 0, 0, err
 	}
 	sort.Float64s(ours)
 	sort.Float64s(theirs)

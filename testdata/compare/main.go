@@ -48,7 +48,7 @@ type system interface {
 // figure is the outcome of one round.
 type figure struct {
 	perSecond     float64
-	p50, p99, max time.Duration
+	p50, p99, max float64 // ms
 }
 
 func main() {
@@ -123,6 +123,9 @@ func run(p programs, only string, clients, seconds, rounds int) error {
 	}
 	for round := range rounds {
 		for i := range rows {
+			if round%2 == 1 { // so that a machine that gets slower favours nobody
+				i = len(rows) - 1 - i
+			}
 			r := &rows[i]
 			if !strings.Contains(r.name, only) {
 				continue
@@ -136,16 +139,16 @@ func run(p programs, only string, clients, seconds, rounds int) error {
 		}
 	}
 	fmt.Printf("%d CPUs, %d clients, values of %d bytes, %d rounds of %d s, medians\n\n", runtime.NumCPU(), clients, len(value), rounds, seconds)
-	fmt.Printf("| system | SET/s | p50 | p99 | parlor is |\n|---|---:|---:|---:|---:|\n")
-	for _, r := range rows {
+	fmt.Printf("| system | SET/s | p50 | p99 | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|\n")
+	for i, r := range rows {
 		if len(r.figures) == 0 {
 			continue
 		}
-		m, ratio := median(r.figures), "-"
-		if ours := rows[r.beside].figures; len(ours) > 0 {
-			ratio = fmt.Sprintf("%.2f ×", median(ours).perSecond/m.perSecond)
+		m, ratio := median(r.figures), "|"
+		if ours := rows[r.beside].figures; len(ours) > 0 && r.beside != i {
+			ratio = verdict(ours, r.figures)
 		}
-		fmt.Printf("| %s | %.0f | %.1f ms | %.1f ms | %s |\n", r.name, m.perSecond, m.p50.Seconds()*1000, m.p99.Seconds()*1000, ratio)
+		fmt.Printf("| %s | %.0f | %.1f ms | %.1f ms | %s |\n", r.name, m.perSecond, m.p50, m.p99, ratio)
 	}
 	return nil
 }
@@ -219,8 +222,9 @@ func write(sets []func(string) error, duration time.Duration) (figure, error) {
 		return figure{}, errors.New("nothing was written")
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
+	ms := func(rank int) float64 { return all[rank].Seconds() * 1000 }
 	return figure{
 		perSecond: float64(len(all)) / elapsed.Seconds(),
-		p50:       all[len(all)/2], p99: all[len(all)*99/100], max: all[len(all)-1],
+		p50:       ms(len(all) / 2), p99: ms(len(all) * 99 / 100), max: ms(len(all) - 1),
 	}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sort"
 	"strconv"
 )
 
@@ -156,12 +155,10 @@ func besideRedis(binary string, fn func() error) error {
 	return fn()
 }
 
-// compareSingle prints a table of both servers. In each round one load after
-// the other runs on both, one right after the other.
+// compareSingle prints a table of both servers.
 func compareSingle(loads []load, rounds, requests int) error {
-	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | in half of the rounds |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
+	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range loads {
-		var ours, theirs []measured
 		if l.before != nil {
 			for _, port := range []int{nodePort, redisPort} {
 				if err := exec.Command("redis-benchmark", append([]string{"-p", strconv.Itoa(port)}, l.before...)...).Run(); err != nil {
@@ -169,47 +166,19 @@ func compareSingle(loads []load, rounds, requests int) error {
 				}
 			}
 		}
-		for range rounds {
-			for _, side := range []struct {
-				port int
-				into *[]measured
-			}{{nodePort, &ours}, {redisPort, &theirs}} {
-				m, err := l.run(side.port, requests)
-				if err != nil {
-					return fmt.Errorf("%s: %w", l.name, err)
-				}
-				*side.into = append(*side.into, m)
-			}
+		ours, theirs, err := inRounds(rounds, func(port int) (figure, error) { return l.run(port, requests) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
 		}
-		ratio := ratios(ours, theirs)
-		p, r := middle(ours), middle(theirs)
-		fmt.Printf("| %s | %d | %d | %.0f | %.1f ms | %.0f ms | %.0f | %.1f ms | %.0f ms | %.2f × | %.2f to %.2f |\n",
-			l.name, l.clients, l.pipeline, p.perSecond, p.p99, p.max, r.perSecond, r.p99, r.max, ratio[rounds/2], ratio[rounds/4], ratio[rounds-1-rounds/4])
+		p, r := median(ours), median(theirs)
+		fmt.Printf("| %s | %d | %d | %.0f | %.1f ms | %.0f ms | %.0f | %.1f ms | %.0f ms | %s |\n",
+			l.name, l.clients, l.pipeline, p.perSecond, p.p99, p.max, r.perSecond, r.p99, r.max, verdict(ours, theirs))
 	}
 	return nil
 }
 
-// measured is the outcome of one run of redis-benchmark; p99 and max are in ms.
-type measured struct{ perSecond, p99, max float64 }
-
-// ratios gives that of each round, the smallest first. A machine's speed changes less
-// within a round than between them.
-func ratios(ours, theirs []measured) []float64 {
-	all := make([]float64, len(ours))
-	for i := range all {
-		all[i] = ours[i].perSecond / theirs[i].perSecond
-	}
-	sort.Float64s(all)
-	return all
-}
-
-func middle(all []measured) measured {
-	sort.Slice(all, func(i, j int) bool { return all[i].perSecond < all[j].perSecond })
-	return all[len(all)/2]
-}
-
 // run carries a load out. A pipeline carries more requests in the same time.
-func (l load) run(port, requests int) (measured, error) {
+func (l load) run(port, requests int) (figure, error) {
 	switch {
 	case l.requests > 0:
 		requests = l.requests
@@ -223,19 +192,19 @@ func (l load) run(port, requests int) (measured, error) {
 	cmd.Stderr = &failed
 	out, err := cmd.Output()
 	if err != nil {
-		return measured{}, fmt.Errorf("redis-benchmark: %w: %s", err, failed.String())
+		return figure{}, fmt.Errorf("redis-benchmark: %w: %s", err, failed.String())
 	}
 	rows, err := csv.NewReader(bytes.NewReader(out)).ReadAll()
 	if err != nil || len(rows) < 2 {
-		return measured{}, fmt.Errorf("what redis-benchmark printed is no table: %q", out)
+		return figure{}, fmt.Errorf("what redis-benchmark printed is no table: %q", out)
 	}
 	// "test","rps","avg","min","p50","p95","p99","max"
 	last := rows[len(rows)-1]
-	var m measured
+	var m figure
 	for _, f := range []struct {
 		into   *float64
 		column int
-	}{{&m.perSecond, 1}, {&m.p99, 6}, {&m.max, 7}} {
+	}{{&m.perSecond, 1}, {&m.p50, 4}, {&m.p99, 6}, {&m.max, 7}} {
 		if *f.into, err = strconv.ParseFloat(last[f.column], 64); err != nil {
 			return m, err
 		}

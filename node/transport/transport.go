@@ -3,9 +3,9 @@
 //
 // raft's own transport does the encoding. Around it is what raft 1.7.3 does not do, or
 // not well: entries go out while this member's disk still writes them (ahead.go),
-// followers hear at once what is committed (commits.go), connections that have ended
-// cost nothing (anew.go), nor do members that were away (away.go) and slow lines
-// (renewed.go), and a leader knows until when it has led for sure (standing.go).
+// followers hear at once what is committed (commits.go, receive.go), connections that
+// have ended cost nothing (anew.go), nor do members that were away (away.go) and slow
+// lines (renewed.go), and a leader knows until when it has led for sure (standing.go).
 package transport
 
 import (
@@ -26,6 +26,9 @@ type Transport struct {
 
 	beats sync.RWMutex  // held by who handles a heartbeat
 	ended chan struct{} // closed by Close, with beats held
+
+	receiving sync.Once
+	received  chan raft.RPC // capacity 1: news and their request wake raft once
 
 	work chan func() // for goroutines that have nothing to do: beside
 
@@ -77,7 +80,7 @@ type follower struct {
 // election now; meet is called before another one is asked for its vote. An error of
 // either keeps the request from being sent.
 func New(serves func() error, meet func(raft.ServerID) error, w Wire) *Transport {
-	return &Transport{Wire: w, serves: serves, meet: meet, peers: map[raft.ServerID]*follower{}, work: make(chan func()), ended: make(chan struct{})}
+	return &Transport{Wire: w, serves: serves, meet: meet, peers: map[raft.ServerID]*follower{}, received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{})}
 }
 
 // AppendEntries is part of raft.Transport.

@@ -1,6 +1,10 @@
 package transport
 
-import "github.com/hashicorp/raft"
+import (
+	"runtime"
+
+	"github.com/hashicorp/raft"
+)
 
 // raft 1.7.3 sends an entry to the followers when the leader's own disk has it,
 // so that a write waits for two disks, one after the other. Here the entry goes
@@ -39,15 +43,24 @@ func (t *Transport) Begin(r standpoint) {
 	t.raft = r
 }
 
-// Ahead is told of entries that are about to be stored. Whether they are this
-// leader's own is known by their term: no member has followers in a term in
-// which it stores another's.
+// Ahead is told of entries that are about to be stored, by who stores them. He keeps his
+// processor of the runtime while the disk writes, and if no other is free, those who send
+// would begin when it is done. So they come first.
 func (t *Transport) Ahead(entries []*raft.Log) {
+	if t.queueAhead(entries) {
+		runtime.Gosched()
+	}
+}
+
+// queueAhead says whether it has woken anybody to send the entries. Whether they are
+// this leader's own is known by their term: no member has followers in a term in
+// which it stores another's.
+func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 	first, last := entries[0], entries[len(entries)-1]
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.raft == nil {
-		return
+		return false
 	}
 	for id, f := range t.peers {
 		if f.base.Term != first.Term || f.end+1 != first.Index || last.Index-f.claimed > AheadLimit {
@@ -56,10 +69,11 @@ func (t *Transport) Ahead(entries []*raft.Log) {
 		f.queue = append(f.queue, entries...)
 		f.end = last.Index
 		if !f.appending {
-			f.appending = true
+			f.appending, woken = true, true
 			t.beside(func() { t.sendAhead(id, f) })
 		}
 	}
+	return woken
 }
 
 // InStep says whether a follower is sent what this member stores next while the disk

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A watchdog would restart it, and then it would be sent all of the snapshot
@@ -19,7 +21,7 @@ func TestAMemberThatTakesASnapshotIsAlive(t *testing.T) {
 		coming.Store(true)
 		go n.beating(ctx, func() error { // raft's loop answers nobody
 			<-ctx.Done()
-			return ctx.Err()
+			return raft.ErrRaftShutdown // as await does
 		})
 		time.Sleep(time.Hour)
 		if err := n.Alive(); err != nil {

@@ -31,8 +31,7 @@ func CheckEntry(b []byte) error {
 func CheckItems(b []byte, items int) error {
 	var it Item
 	r := reader{items: items, rest: b}
-	for args := make([][]byte, 4*usualArgs); ; {
-		r.args = args
+	for {
 		more, err := r.next(&it)
 		if err != nil || !more {
 			return err

@@ -204,7 +204,7 @@ func (l load) run(port, requests int) (figure, error) {
 	for _, f := range []struct {
 		into   *float64
 		column int
-	}{{&m.perSecond, 1}, {&m.p50, 4}, {&m.p99, 6}, {&m.max, 7}} {
+	}{{&m.perSecond, 1}, {&m.p99, 6}, {&m.max, 7}} {
 		if *f.into, err = strconv.ParseFloat(last[f.column], 64); err != nil {
 			return m, err
 		}

@@ -141,7 +141,7 @@ func TestTheAlarmOfARemovedMemberEnds(t *testing.T) {
 	disks.set(g.members[f], 1<<30)
 	g.alarmed(1)
 	must(t, leader.Remove(t.Context(), g.members[f].NodeID(), true))
-	g.members[f] = nil
+	g.members[f] = nil // it runs on, and hears nothing any more
 	g.alarmed(0)
 	g.do(leader, "SET", "x", "1")
 }

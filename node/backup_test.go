@@ -72,7 +72,6 @@ func restoreNew(t testing.TB, g *group, file []byte) (Restored, *Node, error) {
 		return r, nil, err
 	}
 	n := g.start(dir)
-	t.Cleanup(func() { n.stop() })
 	must(t, n.WaitReady(t.Context()))
 	return r, n, nil
 }

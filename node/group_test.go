@@ -158,13 +158,6 @@ func form(t testing.TB, n int, tune func(*Options)) *group {
 	t.Helper()
 	g := &group{t: t, tune: tune}
 	dir := filepath.Join(t.TempDir(), "m0")
-	t.Cleanup(func() { // before the folder goes, whatever has failed
-		for _, m := range g.members {
-			if m != nil {
-				m.stop()
-			}
-		}
-	})
 	formed, err := Init(t.Context(), g.newcomer(dir))
 	must(t, err)
 	g.token = formed.JoinToken
@@ -177,13 +170,32 @@ func form(t testing.TB, n int, tune func(*Options)) *group {
 	return g
 }
 
+// open opens the member of a folder, at an address or, with "", at the one that is kept
+// there. Whatever the test does with it, it is stopped before the folder goes.
+func (g *group) open(dir, cluster string) *Node {
+	g.t.Helper()
+	o := g.options(dir)
+	o.Cluster = cluster
+	n, err := Open(o)
+	must(g.t, err)
+	g.t.Cleanup(func() {
+		if n.ctx.Err() == nil {
+			n.stop()
+		}
+	})
+	return n
+}
+
 // start runs the member of a folder.
 func (g *group) start(dir string) *Node {
 	g.t.Helper()
-	o := g.options(dir)
-	o.Cluster = "" // as kept in the folder
-	n, err := Open(o)
-	must(g.t, err)
+	return g.startAt(dir, "")
+}
+
+// startAt runs the member of a folder at an address of its own.
+func (g *group) startAt(dir, cluster string) *Node {
+	g.t.Helper()
+	n := g.open(dir, cluster)
 	must(g.t, n.Start(g.t.Context()))
 	return n
 }

@@ -133,9 +133,9 @@ func TestALeadershipThatMovesMeanwhileIsHandedOverAllTheSame(t *testing.T) {
 func (g *group) move(dir string) *Node {
 	g.t.Helper()
 	for {
-		n, err := Open(g.options(dir)) // its cluster port is :0
-		must(g.t, err)
-		if err = n.Start(g.t.Context()); err == nil {
+		n := g.open(dir, "127.0.0.1:0")
+		err := n.Start(g.t.Context())
+		if err == nil {
 			return n
 		}
 		must(g.t, n.stop())

@@ -62,12 +62,7 @@ func TestOneOfThreeIsLeftAndGoesOn(t *testing.T) {
 	g.do(m, "SET", "new", "1")
 
 	// The others come back after all: they are no members any more.
-	o := g.options(dirs[0])
-	o.Cluster = ""
-	back, err := Open(o)
-	must(t, err)
-	must(t, back.Start(t.Context()))
-	defer back.stop()
+	back := g.start(dirs[0])
 	g.wait("the lost member to learn that it is out", func() bool { return back.role() == "removed" })
 
 	// Their machines serve again once they are reset.

@@ -191,10 +191,7 @@ func TestALeaderThatClosesHandsOverAndChecksIn(t *testing.T) {
 		t.Errorf("a closed member answered %v", err)
 	}
 	g.leader()
-	o := g.options(dir)
-	o.Cluster = ""
-	again, err := Open(o)
-	must(t, err)
+	again := g.open(dir, "")
 	if st, _ := again.db.Checkpointed(); get(t, again, "filled") != "20" {
 		t.Errorf("the checkpoint at %d does not hold what was written", st.Index)
 	}

@@ -25,18 +25,6 @@ type denials struct{ said chan string }
 
 func (d *denials) tune(o *Options) { o.Fatal = func(err error) { d.said <- err.Error() } }
 
-// startAt runs the member of a folder at an address of its own.
-func (g *group) startAt(dir, cluster string) *Node {
-	g.t.Helper()
-	o := g.options(dir)
-	o.Cluster = cluster
-	n, err := Open(o)
-	must(g.t, err)
-	g.t.Cleanup(func() { n.stop() })
-	must(g.t, n.Start(g.t.Context()))
-	return n
-}
-
 // refusesCopy expects that a folder is not used any more.
 func (g *group) refusesCopy(dir, says string) {
 	g.t.Helper()

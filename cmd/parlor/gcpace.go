@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/parlorchat/parlor/metric/memory"
 )
 
 // A node's memory is mostly rows that wait for a checkpoint, and much garbage
@@ -29,6 +31,14 @@ func gcPercent(live uint64) int {
 		return gcUsual
 	}
 	return int(min(max(gcSlack*100/live, gcUsual), gcMost))
+}
+
+// limitGC has garbage collected sooner when the process comes near three quarters of what it
+// may hold. The rest is for the table's pages, which count against a container's limit too.
+func limitGC() {
+	if limit := memory.Limit(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(int64(limit / 4 * 3))
+	}
 }
 
 // paceGC keeps the pace of the garbage collector in proportion to what is in

@@ -234,6 +234,7 @@ func runServe(cmd *cobra.Command, o server.Options, f serveFlags) error {
 	manager := newServiceManager(os.Getenv, o.Log)
 	o.Serving = func(alive func() error) { manager.serving(ctx, alive) }
 	useLargePages(ctx)
+	limitGC()
 	go paceGC(ctx)
 	if f.stopWithStdin {
 		go func() {

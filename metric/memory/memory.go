@@ -6,8 +6,9 @@ package memory
 import (
 	"math"
 	"os"
-	"path/filepath"
+	"path"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -22,43 +23,52 @@ func Available() uint64 { return field("/proc/meminfo", "MemAvailable") }
 func Resident() uint64 { return field("/proc/self/status", "VmRSS") }
 
 // Limit is what this process may hold: all of the machine, or the limit of its
-// control group or GOMEMLIMIT, if they are less.
+// control groups or GOMEMLIMIT, if they are less.
 func Limit() uint64 {
-	limit := Total()
-	for _, l := range []uint64{controlGroup(), ofRuntime()} {
-		if l > 0 && (l < limit || limit == 0) {
-			limit = l
-		}
-	}
-	return limit
+	groups, _ := os.ReadFile("/proc/self/cgroup")
+	return least(Total(), controlGroups("/sys/fs/cgroup", string(groups)), ofRuntime())
 }
 
-// ofRuntime is what Go's runtime was told to keep to; 0: nothing.
+// least is the lowest of the figures that are known.
+func least(figures ...uint64) (lowest uint64) {
+	for _, f := range figures {
+		if f > 0 && (f < lowest || lowest == 0) {
+			lowest = f
+		}
+	}
+	return lowest
+}
+
+// ofRuntime is what the operator has told Go's runtime to keep to; 0: nothing.
 func ofRuntime() uint64 {
-	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 && os.Getenv("GOMEMLIMIT") != "" {
 		return uint64(limit)
 	}
 	return 0
 }
 
-// controlGroup is the limit of the control group (version 2); 0 if there is
-// none.
-func controlGroup() uint64 {
-	groups, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(groups)) {
-		path, ok := strings.CutPrefix(strings.TrimSpace(line), "0::")
-		if !ok {
+// controlGroups is the lowest limit of the control groups, of version 1 or 2, that a process
+// is in by its /proc/PID/cgroup, and of those above them; 0 if there is none. A container
+// may have its own group at the root, whatever it is called.
+func controlGroups(root, groups string) (limit uint64) {
+	for line := range strings.Lines(groups) {
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		controllers, group, _ := strings.Cut(line, ":")
+		name := "memory.max"
+		if slices.Contains(strings.Split(controllers, ","), "memory") {
+			name = "memory.limit_in_bytes"
+		} else if controllers != "" {
 			continue
 		}
-		if limit, err := os.ReadFile(filepath.Join("/sys/fs/cgroup", path, "memory.max")); err == nil {
-			n, _ := strconv.ParseUint(strings.TrimSpace(string(limit)), 10, 64) // "max": none
-			return n
+		for group = path.Join("/", group); ; group = path.Dir(group) {
+			text, _ := os.ReadFile(path.Join(root, controllers, group, name))
+			n, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64) // "max": none
+			if limit = least(limit, n); group == "/" {
+				break
+			}
 		}
 	}
-	return 0
+	return limit
 }
 
 // field gives a figure in kB of a file of /proc, in bytes.

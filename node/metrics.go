@@ -127,6 +127,8 @@ func (n *Node) gauges(set *metrics.Set) {
 	set.RegisterMetricsWriter(func(w io.Writer) {
 		st := n.db.Stats()
 		metrics.WriteCounterUint64(w, "parlor_table_compactions_total", st.Compactions)
+		metrics.WriteCounterUint64(w, "parlor_table_disk_waits_total", st.DiskWaits)
+		metrics.WriteCounterUint64(w, "parlor_table_disk_read_bytes_total", st.DiskBytes)
 		metrics.WriteCounterUint64(w, "parlor_garbage_rows_total", st.GarbageCollected)
 	})
 }

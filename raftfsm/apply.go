@@ -110,6 +110,9 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 		if n, more, err = f.window.fill(e, x.tx); err != nil {
 			return err
 		}
+		if x.tx.Cold() {
+			f.window.load(n, f.cfg.Table, x.tx)
+		}
 		for i := range f.window.items[:n] {
 			if err := x.item(&f.window.items[i]); err != nil {
 				return err

@@ -1,6 +1,9 @@
 package raftfsm
 
-import "github.com/parlorchat/parlor/storage/keyspace"
+import (
+	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
 
 // window is the next requests of an entry, decoded before the first of them runs, so
 // that the table can fetch the keys of all of them at the same time.
@@ -29,6 +32,20 @@ func (w *window) fill(e *reader, tx *keyspace.Tx) (n int, more bool, err error) 
 	}
 	tx.Fetch()
 	return n, more, err
+}
+
+// load waits for the disk for all writes of the first n items together.
+func (w *window) load(n int, table *command.Table, tx *keyspace.Tx) {
+	wanted := make([]keyspace.Wanted, 0, n)
+	for i := range w.items[:n] {
+		r := &w.items[i].Request
+		for _, args := range r.Commands {
+			if spec := table.Find(args[0]); spec != nil && spec.Is(command.Write) {
+				wanted = spec.Wants(wanted, r.DB, args)
+			}
+		}
+	}
+	tx.Load(wanted)
 }
 
 // forget lets go of the first n items' commands. What stood in a place that few entries

@@ -284,7 +284,7 @@ func (r *run) readHere(items []item, patient bool) (all bool) {
 			r.long = err == nil && n == 0
 		}
 		if r.long && patient {
-			n, err = 1, r.readLong(&items[r.done])
+			n, err = 1, r.readLong(items[r.done:])
 			r.long = false
 		}
 		if err != nil {
@@ -427,9 +427,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 			continue
 		}
 		tx.Forget()
-		if isFast(it.entry) {
-			began, found = r.s.readUncounted(tx, it, began)
-		} else if it.entry.spec.Is(command.Heavy) || !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
+		if it.entry.spec.Is(command.Heavy) || !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
 			return nil
 		}
 		r.s.countLookups(tx, it, found)
@@ -438,13 +436,29 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 	return nil
 }
 
-// readLong runs an item without holding up writers.
-func (r *run) readLong(it *item) error {
+// readLong runs the first of items without holding up writers. If it may have to wait for
+// the disk, it does so for the next ones as well.
+func (r *run) readLong(items []item) error {
 	return r.s.server.store.Walk(func(tx *keyspace.Tx) error {
+		if tx.Cold() {
+			load(tx, items[:min(len(items), viewReads)])
+		}
+		it := &items[0]
 		r.s.read(tx, it, r.s.server.stopwatch())
 		r.held += it.reply.Size()
 		return nil
 	})
+}
+
+// load waits for the disk for all of some reads together.
+func load(tx *keyspace.Tx, items []item) {
+	var wanted []keyspace.Wanted
+	for i := range items {
+		if it := &items[i]; it.entry != nil {
+			wanted = it.entry.spec.Wants(wanted, it.db, it.args)
+		}
+	}
+	tx.Load(wanted)
 }
 
 // read runs one read command, which counts from began on, and tells when it

@@ -55,12 +55,27 @@ func (b *Batch) Get(key []byte) (value []byte, ok bool) {
 	if value, ok := b.db.inMemory(key); ok {
 		return value, value != nil
 	}
-	value, _ = b.db.written(key)
-	if value == nil {
+	if value = b.db.written(key); value == nil {
 		return nil, false
 	}
 	return append(make([]byte, 0, len(value)), value...), true
 }
+
+// written gives the value of a row as it is in the data file below the overlays, for the
+// apply goroutine, which has looked in these.
+func (db *DB) written(key []byte) []byte {
+	value, ok := db.recent.get(key)
+	if !ok {
+		value, _ = db.base.rows.Get(key, waitFirst)
+	}
+	return value
+}
+
+// Cold implements Loader.
+func (b *Batch) Cold() bool { return b.db.base.rows.tree.cold() }
+
+// Load implements Loader.
+func (b *Batch) Load(keys [][]byte) { b.db.base.load(keys, b.db.aboveFile, waitFirst) }
 
 // Ascend implements Reader. What it hands to fn lives on.
 func (b *Batch) Ascend(from, to []byte, fn func(key, value []byte) bool) {

@@ -374,9 +374,9 @@ const noLimit = math.MaxInt
 // how many it wrote. It looks at the pages after some rows only.
 func (w *writing) put(tx *bbolt.Tx, rows []row, pages int) (n int, err error) {
 	const some = 16
-	into := w.file.writer(tx, w.memory[:0])
+	into := newRowWriter(tx, w.file.cache, w.memory[:0])
 	for n < len(rows) {
-		if err := into.put(rows[n].key, rows[n].value); err != nil {
+		if err := into.putAt(rows, n); err != nil {
 			return n, err
 		}
 		if n++; n%some == 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sort"
 
 	"go.etcd.io/bbolt"
 )
@@ -15,8 +16,9 @@ type rowCopy struct {
 	path     string
 	bolt     *bbolt.DB
 	file     *os.File // the same file, to have it written to the disk
-	next     []byte   // the first key not yet copied; nil: none was
-	done     bool     // every row was
+	cache    *pageCache
+	next     []byte // the first key not yet copied; nil: none was
+	done     bool   // every row was
 	rows     int64
 	unsynced int64 // bytes written since the system was asked to bring them to the disk
 	memory   []byte
@@ -41,7 +43,7 @@ func newCopy(path string, b *base) (*rowCopy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making the copy: %w", errors.Join(err, bolt.Close()))
 	}
-	return &rowCopy{path: path, bolt: bolt, file: f}, nil
+	return &rowCopy{path: path, bolt: bolt, file: f, cache: newPageCache(systemPager(), b.file.cache.waits)}, nil
 }
 
 // step copies the next rows of b, in one transaction.
@@ -52,7 +54,7 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 	var next []byte
 	rows := 0
 	err = c.update(func(into *rowWriter) error {
-		from := b.rows.Cursor()
+		from := b.rows.Cursor(waitFirst)
 		k, v := from.Seek(c.next)
 		for ; k != nil; k, v = from.Next() {
 			if rows >= most.rows || size >= most.bytes {
@@ -78,13 +80,13 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 // mirror brings rows that are written to the copied file into the part of the
 // copy that is done. The rest will be copied as it is then.
 func (c *rowCopy) mirror(rows []row) error {
+	if !c.done { // rows come in order
+		rows = rows[:sort.Search(len(rows), func(i int) bool { return bytes.Compare(rows[i].key, c.next) >= 0 })]
+	}
 	size := int64(0)
 	err := c.update(func(into *rowWriter) error {
-		for _, r := range rows {
-			if !c.done && bytes.Compare(r.key, c.next) >= 0 {
-				break // rows come in order
-			}
-			if err := into.put(r.key, r.value); err != nil {
+		for i, r := range rows {
+			if err := into.putAt(rows, i); err != nil {
 				return err
 			}
 			size += int64(len(r.key) + len(r.value))
@@ -100,9 +102,7 @@ func (c *rowCopy) mirror(rows []row) error {
 func (c *rowCopy) update(fn func(into *rowWriter) error) (err error) {
 	defer turnFault(&err)()
 	err = c.bolt.Update(func(tx *bbolt.Tx) error {
-		rows := tx.Bucket(bucketRows)
-		rows.FillPercent = fillPercent
-		into := &rowWriter{bucket: rows, memory: c.memory[:0]}
+		into := newRowWriter(tx, c.cache, c.memory[:0])
 		err := fn(into)
 		c.memory = into.memory
 		return err

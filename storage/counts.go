@@ -367,7 +367,7 @@ func (db *DB) existed(key, former []byte, replaced bool) bool {
 			return value != nil
 		}
 	}
-	value, _ := db.written(key)
+	value := db.written(key)
 	return value != nil
 }
 

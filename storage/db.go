@@ -103,6 +103,8 @@ type Options struct {
 	// lets it grow a little at a time. Tests use it that make many tables and
 	// end no machine.
 	light bool
+	// pager stands for the system's page cache. Tests have one that forgets when they say.
+	pager pager
 }
 
 func (o Options) withDefaults() Options {
@@ -119,6 +121,9 @@ func (o Options) withDefaults() Options {
 	o.OverlayBudget = orDefault(o.OverlayBudget, 64<<20)
 	o.OverlayHard = orDefault(o.OverlayHard, 2*o.OverlayBudget)
 	o.CompactRate = orDefault(o.CompactRate, 32<<20)
+	if o.pager == nil {
+		o.pager = systemPager()
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -203,6 +208,7 @@ type DB struct {
 	garbage      atomic.Uint64
 	garbageLeft  atomic.Bool
 	lastWrite    atomic.Int64 // ns
+	waits        diskWaits
 
 	// ctx ends with the DB, and the outgoing streams with it.
 	ctx    context.Context
@@ -316,7 +322,7 @@ func (db *DB) openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.damaged = db.damaged
+	f.damaged, f.cache = db.damaged, newPageCache(db.opt.pager, &db.waits)
 	if db.opt.light {
 		f.bolt.NoSync, f.bolt.AllocSize = true, 1<<15
 	}
@@ -458,6 +464,8 @@ type Stats struct {
 	Compacting       bool          // the data file is being compacted
 	Compactions      uint64        // since the start
 	CompactedBytes   int64         // that they gave back to the file system
+	DiskWaits        uint64        // for pages that were not in memory, since the start; of a warm table not all are noticed
+	DiskBytes        uint64        // that were waited for
 }
 
 // Stats gives the figures of now.
@@ -477,6 +485,8 @@ func (db *DB) Stats() Stats {
 		Compacting:       db.compaction.Load(),
 		Compactions:      db.compactions.Load(),
 		CompactedBytes:   db.compacted.Load(),
+		DiskWaits:        db.waits.times.Load(),
+		DiskBytes:        db.waits.bytes.Load(),
 	}
 	if db.frozen != nil {
 		s.OverlayRows += db.frozen.rows

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -64,10 +65,11 @@ type Meta struct {
 // file is an open data file. It is closed when nobody refers to it any more:
 // after a snapshot was installed, readers may still be at the old one.
 type file struct {
-	bolt *bbolt.DB
-	raw  *os.File // the same file, for what bbolt does not do; nil: this system cannot do that either
-	path string
-	size int64 // of the map
+	bolt  *bbolt.DB
+	raw   *os.File // the same file, for what bbolt does not do; nil: this system cannot do that either
+	path  string
+	size  int64 // of the map
+	cache *pageCache
 	// damaged is told when a row is not what was written. It does not return.
 	damaged func(error)
 	refs    atomic.Int32
@@ -122,7 +124,7 @@ func openFile(path string, want int64) (*file, error) {
 }
 
 func newFile(b *bbolt.DB, path string, size int64) *file {
-	f := &file{bolt: b, path: path, size: size, done: make(chan struct{})}
+	f := &file{bolt: b, path: path, size: size, cache: newPageCache(systemPager(), new(diskWaits)), done: make(chan struct{})}
 	f.damaged = func(err error) { panic(fmt.Errorf("data file %s is damaged: %w", path, err)) }
 	f.refs.Store(1)
 	return f
@@ -212,13 +214,6 @@ func markWriting(tx *bbolt.Tx, index uint64) error {
 	return bucket.Put(metaWriting, binary.BigEndian.AppendUint64(nil, index))
 }
 
-// writer gives a writer of the rows, with memory to use for their values.
-func (f *file) writer(tx *bbolt.Tx, memory []byte) *rowWriter {
-	rows := tx.Bucket(bucketRows)
-	rows.FillPercent = fillPercent
-	return &rowWriter{bucket: rows, memory: memory}
-}
-
 // replaceFile puts the file tmp, whose contents are on disk, in the place of
 // path for good.
 func replaceFile(tmp, path string) error {
@@ -306,7 +301,7 @@ func (b *base) read() (err error) {
 	if bucket == nil {
 		return errors.New("no rows bucket")
 	}
-	b.rows = &fileRows{bucket: bucket, damaged: b.file.damaged}
+	b.rows = &fileRows{bucket: bucket, tree: treeOf(bucket, b.file.cache), damaged: b.file.damaged}
 	meta := b.tx.Bucket(bucketMeta)
 	copy(b.incarnation[:], meta.Get(metaSelf))
 	if v := meta.Get(metaWriting); len(v) == 8 {
@@ -345,6 +340,16 @@ func readMeta(tx *bbolt.Tx) (s State, m Meta, err error) {
 
 // cluster gives the group's id that the file was made for.
 func (b *base) cluster() string { return string(b.tx.Bucket(bucketMeta).Get(metaCluster)) }
+
+// load brings those rows into memory that are not found above the file. It writes over
+// the list.
+func (b *base) load(keys [][]byte, above func(key []byte) ([]byte, bool), p patience) {
+	keys = slices.DeleteFunc(keys, func(key []byte) bool {
+		_, found := above(key)
+		return found
+	})
+	b.rows.tree.bring(errand{kind: toRows, keys: keys}, p)
+}
 
 // retain needs somebody else's reference to be held meanwhile.
 func (b *base) retain() { b.refs.Add(1) }

@@ -31,14 +31,15 @@ const leftPrefix = 'r'
 // others comes after all of them, so that what is left is still named.
 type garbage struct {
 	rows  *bbolt.Bucket
+	tree  tree
 	limit int
 	keys  [][]byte // found, at most limit
 	err   error
 }
 
 // findGarbage gives the keys of at most limit rows, and says whether there are more.
-func findGarbage(rows *bbolt.Bucket, limit int) (keys [][]byte, more bool, err error) {
-	g := &garbage{rows: rows, limit: limit}
+func findGarbage(rows *bbolt.Bucket, cache *pageCache, limit int) (keys [][]byte, more bool, err error) {
+	g := &garbage{rows: rows, tree: treeOf(rows, cache), limit: limit}
 	_ = g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room)
 	return g.keys, len(g.keys) >= limit, g.err
 }
@@ -55,11 +56,14 @@ func (g *garbage) take(key []byte) bool {
 // each calls fn with the rows that have a prefix, until it returns false, and
 // says whether it did not. stored has a sum.
 func (g *garbage) each(prefix []byte, fn func(key, stored []byte) bool) bool {
-	c := g.rows.Cursor()
+	c, l := g.rows.Cursor(), lookout{tree: &g.tree}
+	l.begin(upward, prefix)
 	for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
+		l.arrive(k, v)
 		if !fn(k, v) {
 			return false
 		}
+		l.leave(k)
 	}
 	return true
 }
@@ -156,7 +160,7 @@ func (db *DB) removeGarbage(limit int) error {
 func (db *DB) findGarbage(limit int) (keys [][]byte, more bool, err error) {
 	defer turnFault(&err)()
 	err = db.file.bolt.View(func(tx *bbolt.Tx) (err error) {
-		keys, more, err = findGarbage(tx.Bucket(bucketRows), limit)
+		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, limit)
 		return err
 	})
 	return keys, more, err

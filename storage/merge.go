@@ -42,7 +42,7 @@ var merges = sync.Pool{New: func() any { return new(merge) }}
 // another, as in Reader; the caller must release it. What is on other shelves
 // than theirs is not looked at: to see its first row, all of it would have to be
 // sorted.
-func newMerge(v *view, from, to []byte) *merge {
+func newMerge(v *view, from, to []byte, p patience) *merge {
 	m := merges.Get().(*merge)
 	m.from, m.to = from, to
 	low, high := shelvesOf(from, to)
@@ -50,7 +50,7 @@ func newMerge(v *view, from, to []byte) *merge {
 	if v.frozen != nil {
 		m.addOverlay(v.frozen, low, high)
 	}
-	m.layers[m.n].file = v.base.rows.Cursor()
+	m.layers[m.n].file = v.base.rows.Cursor(p)
 	m.n++
 	return m
 }
@@ -167,6 +167,9 @@ func (m *merge) endBefore(c *cursor) {
 // is negative.
 func (m *merge) pick(direction int) bool {
 	m.used, m.only = 0, nil
+	if m.gaveUp() {
+		return false
+	}
 	best, live := -1, 0
 	for i := range m.n {
 		c := &m.layers[i]
@@ -193,6 +196,9 @@ func (m *merge) pick(direction int) bool {
 	}
 	return m.stand(&m.layers[best])
 }
+
+// gaveUp says whether the merge has ended because it would have to wait for the disk.
+func (m *merge) gaveUp() bool { return m.layers[m.n-1].file.gaveUp }
 
 // stand makes the row at a cursor the present one, if there is one.
 func (m *merge) stand(c *cursor) bool {
@@ -237,13 +243,7 @@ func (c *cursor) seek(from []byte) {
 // seekBefore stands at the last row below to.
 func (c *cursor) seekBefore(to []byte) {
 	if c.file.rows != nil {
-		if to == nil {
-			c.at(c.file.Last())
-		} else if key, _ := c.file.Seek(to); key == nil {
-			c.at(c.file.Last())
-		} else {
-			c.at(c.file.Prev())
-		}
+		c.at(c.file.SeekBefore(to))
 		return
 	}
 	if c.runs != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/zeebo/xxh3"
@@ -28,6 +29,7 @@ func rowSum(key, value []byte) uint32 {
 // sums and the order of the rows on both sides of the gap.
 type fileRows struct {
 	bucket  *bbolt.Bucket
+	tree    tree        // of the bucket
 	damaged func(error) // is told of damage, and does not return
 	cursors sync.Pool   // of *bbolt.Cursor: one costs four allocations
 }
@@ -39,16 +41,29 @@ func (r *fileRows) cursor() *bbolt.Cursor {
 	return r.bucket.Cursor()
 }
 
-// Get gives the value of a row, nil if there is none.
-func (r *fileRows) Get(key []byte) []byte {
+// Get gives the value of a row, nil if there is none. It is not done if the reader
+// would have to wait for the disk and will not.
+func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
+	scouted := r.tree.doubts()
+	if scouted && !r.reach(key, p) {
+		return nil, false
+	}
 	c := r.cursor()
 	defer r.cursors.Put(c)
 	k, v := c.Seek(key)
+	if !scouted && len(v) > blindBytes && !r.reach(key, p) {
+		return nil, false
+	}
 	if bytes.Equal(k, key) {
-		return r.open(k, v)
+		return r.open(k, v), true
 	}
 	r.absent(c, key, k, v)
-	return nil
+	return nil, true
+}
+
+func (r *fileRows) reach(key []byte, p patience) bool {
+	_, done := r.tree.bring(errand{kind: toRow, key: key}, p)
+	return done
 }
 
 // absent checks that key belongs between the row at k, where c stands, and
@@ -91,71 +106,47 @@ func unsealed(key, stored []byte) ([]byte, error) {
 	return stored[:n:n], nil
 }
 
-// Cursor walks the rows in order. Whoever closes it makes the next one cheaper.
-func (r *fileRows) Cursor() fileCursor { return fileCursor{rows: r, c: r.cursor()} }
-
-// Close gives the cursor up, which may be the zero fileCursor.
-func (c *fileCursor) Close() {
-	if c.rows != nil {
-		c.rows.cursors.Put(c.c)
-		*c = fileCursor{}
-	}
-}
-
-// fileCursor is a cursor over the rows of a data file. A nil key is the end.
-type fileCursor struct {
-	rows *fileRows
-	c    *bbolt.Cursor
-	last []byte // the row given before
-}
-
-// First moves to the first row.
-func (c *fileCursor) First() (key, value []byte) { return c.jump(c.c.First()) }
-
-// Last moves to the last row.
-func (c *fileCursor) Last() (key, value []byte) { return c.jump(c.c.Last()) }
-
-// Seek moves to the first row at or after key.
-func (c *fileCursor) Seek(key []byte) ([]byte, []byte) {
-	k, v := c.c.Seek(key)
-	if k != nil && bytes.Compare(k, key) < 0 {
-		c.rows.damaged(fmt.Errorf("row %q was found where row %q belongs", k, key))
-	}
-	return c.jump(k, v)
-}
-
-// Next moves to the next row.
-func (c *fileCursor) Next() (key, value []byte) {
-	k, v := c.c.Next()
-	return c.move(k, v, 1)
-}
-
-// Prev moves to the row before.
-func (c *fileCursor) Prev() (key, value []byte) {
-	k, v := c.c.Prev()
-	return c.move(k, v, -1)
-}
-
-func (c *fileCursor) jump(k, v []byte) (key, value []byte) {
-	c.last = k
-	if k == nil {
-		return nil, nil
-	}
-	return k, c.rows.open(k, v)
-}
-
-// move checks that the walk goes on in its direction.
-func (c *fileCursor) move(k, v []byte, direction int) (key, value []byte) {
-	if k != nil && c.last != nil && bytes.Compare(k, c.last)*direction <= 0 {
-		c.rows.damaged(fmt.Errorf("rows %q and %q are not in order", c.last, k))
-	}
-	return c.jump(k, v)
-}
-
 // rowWriter puts rows into the rows of a transaction that writes.
 type rowWriter struct {
-	bucket *bbolt.Bucket
-	memory []byte // the last piece for values with their sums; all are used until the end of the transaction
+	bucket   *bbolt.Bucket
+	tree     tree   // of the bucket
+	expected int    // so many of the rows of putAt
+	memory   []byte // the last piece for values with their sums; all are used until the end of the transaction
+}
+
+// newRowWriter gives a writer of the rows, with memory to use for their values.
+func newRowWriter(tx *bbolt.Tx, cache *pageCache, memory []byte) *rowWriter {
+	rows := tx.Bucket(bucketRows)
+	rows.FillPercent = fillPercent
+	return &rowWriter{bucket: rows, tree: treeOf(rows, cache), memory: memory}
+}
+
+// writeAhead is for how many rows that are about to be written the disk is asked at a time.
+const writeAhead = 128
+
+// putAt is put for the i-th of rows that are in order and are put one after the other.
+func (w *rowWriter) putAt(rows []row, i int) error {
+	if i >= w.expected {
+		w.expected = i + w.expect(rows[i:min(i+writeAhead, len(rows))])
+	}
+	return w.put(rows[i].key, rows[i].value)
+}
+
+// expect brings the leaves into memory that the first n of rows will go to. In a warm table
+// one stands for all.
+func (w *rowWriter) expect(rows []row) (n int) {
+	var keys [writeAhead][]byte
+	for i := range rows {
+		keys[i] = rows[i].key
+	}
+	if !w.tree.cold() {
+		if w.tree.bring(errand{kind: toLeaves, keys: keys[:1]}, waitFirst); !w.tree.cold() {
+			return len(rows)
+		}
+	}
+	edge, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, waitFirst)
+	n, _ = slices.BinarySearchFunc(keys[:len(rows)], edge, bytes.Compare)
+	return n + 1
 }
 
 // put writes a row, or removes it if the value is nil.

@@ -40,10 +40,13 @@ func EndOf(prefix []byte) []byte {
 
 // Hurried is a Reader for who must not keep others waiting, as that of a View is.
 type Hurried interface {
+	// GetSoon is Get, unless it finds that it would wait for the disk. Then it
+	// says so. Walk is what helps.
+	GetSoon(key []byte) (value []byte, ok, done bool)
 	// AscendSoon is Ascend, unless it finds that this takes long for other
-	// reasons than fn: much was written that is not in order yet, or many rows
-	// were deleted. Then it ends, for good or in the middle, and says so. Walk
-	// is what helps; later the same may be done soon.
+	// reasons than fn: much was written that is not in order yet, many rows
+	// were deleted, or the disk has to be read. Then it ends, for good or in the
+	// middle, and says so. Walk is what helps; later the same may be done soon.
 	AscendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool)
 	// DescendSoon is Descend likewise.
 	DescendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool)
@@ -54,6 +57,16 @@ type Fetcher interface {
 	// Expect tells of rows that will be asked for soon, so that they can be fetched at
 	// the same time. It changes no row and keeps no key, but writes over the list.
 	Expect(keys [][]byte)
+}
+
+// Loader is a Reader that can wait for the disk once for many rows.
+type Loader interface {
+	// Cold says whether rows had to be read from the disk lately: if not, Load is
+	// not worth its time.
+	Cold() bool
+	// Load returns when rows that will be asked for soon are in memory, or some
+	// megabytes of them. It changes no row and keeps no key, but writes over the list.
+	Load(keys [][]byte)
 }
 
 // Counter is a Reader that may know how many rows lie in a range without passing

@@ -31,20 +31,21 @@ func (v *view) get(key []byte) (value []byte, ok bool) {
 	if value, ok := v.inMemory(key); ok {
 		return value, value != nil
 	}
-	value = v.base.rows.Get(key)
+	value, _ = v.base.rows.Get(key, waitInTurn)
 	return value, value != nil
 }
 
 // walk is how rows are walked.
 type walk struct {
-	lasting bool // rows of the data file are copied before fn sees them
-	most    int  // deleted rows that may be passed; 0: any number
+	lasting  bool // rows of the data file are copied before fn sees them
+	most     int  // deleted rows that may be passed; 0: any number
+	patience patience
 }
 
-// ascend merges the layers. It says whether it has not passed too many deleted
-// rows.
+// ascend merges the layers. It is not done if it has passed too many deleted rows, or
+// has given up for the disk.
 func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) (done bool) {
-	m := newMerge(v, from, to)
+	m := newMerge(v, from, to, w.patience)
 	defer m.release()
 	var ok bool
 	enough := v.gaps.enough()
@@ -90,13 +91,16 @@ func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) 
 		last = m.key
 		ok = m.next()
 	}
+	if m.gaveUp() {
+		return false
+	}
 	found(to)
 	return true
 }
 
 // descend is ascend in the other direction.
 func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool) (done bool) {
-	m := newMerge(v, from, to)
+	m := newMerge(v, from, to, w.patience)
 	defer m.release()
 	var ok bool
 	enough := v.gaps.enough()
@@ -137,6 +141,9 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 		until = m.key
 		ok = m.prev()
 	}
+	if m.gaveUp() {
+		return false
+	}
 	found(from)
 	return true
 }
@@ -145,14 +152,24 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 type live DB
 
 func (l *live) Get(key []byte) ([]byte, bool) {
-	if value, ok := l.inMemory(key); ok {
-		return value, value != nil
+	value, _ := l.find(key, waitFirst)
+	return value, value != nil
+}
+
+// GetSoon implements Hurried.
+func (l *live) GetSoon(key []byte) (value []byte, ok, done bool) {
+	value, done = l.find(key, waitNever)
+	return value, value != nil, done
+}
+
+func (l *live) find(key []byte, p patience) (value []byte, done bool) {
+	if value, ok := (*DB)(l).aboveFile(key); ok {
+		return value, true
 	}
-	value, inFile := (*DB)(l).written(key)
-	if inFile && l.recent.takes(row{key, value}) {
+	if value, done = l.base.rows.Get(key, p); done && l.recent.takes(row{key, value}) {
 		l.popular.note(l.base, key, value)
 	}
-	return value, value != nil
+	return value, done
 }
 
 func (l *live) Ascend(from, to []byte, fn func(key, value []byte) bool) {
@@ -170,12 +187,12 @@ const mostPassed = 4096
 
 // AscendSoon implements Hurried.
 func (l *live) AscendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool) {
-	return l.ready(from, to) && l.view.ascend(from, to, walk{most: mostPassed}, fn)
+	return l.ready(from, to) && l.view.ascend(from, to, walk{most: mostPassed, patience: waitNever}, fn)
 }
 
 // DescendSoon implements Hurried.
 func (l *live) DescendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool) {
-	return l.ready(from, to) && l.view.descend(from, to, walk{most: mostPassed}, fn)
+	return l.ready(from, to) && l.view.descend(from, to, walk{most: mostPassed, patience: waitNever}, fn)
 }
 
 // ready says whether the rows of a range are in order. If not, the next Walk sees to
@@ -194,14 +211,13 @@ func (l *live) ready(from, to []byte) bool {
 	return true
 }
 
-// written gives the value of a row as it is in the data file below the
-// overlays, and says whether it had to look there. The caller holds mu, and has looked
-// for the row in the overlays.
-func (db *DB) written(key []byte) (value []byte, inFile bool) {
-	if value, ok := db.recent.get(key); ok {
-		return value, false
+// aboveFile looks for a row in the overlays and among the recent ones; a nil value is a
+// tombstone. The caller holds mu.
+func (db *DB) aboveFile(key []byte) (value []byte, ok bool) {
+	if value, ok := db.inMemory(key); ok {
+		return value, true
 	}
-	return db.base.rows.Get(key), true
+	return db.recent.get(key)
 }
 
 // View calls fn with the table at one instant. Writers wait for fn, so it must
@@ -344,17 +360,27 @@ func (s *Snapshot) Get(key []byte) ([]byte, bool) {
 	return value, ok
 }
 
+// Cold implements Loader.
+func (s *Snapshot) Cold() bool { return s.base.rows.tree.cold() }
+
+// Load implements Loader.
+func (s *Snapshot) Load(keys [][]byte) {
+	if s.alive() {
+		s.base.load(keys, s.inMemory, waitInTurn)
+	}
+}
+
 // Room implements Reader.
 func (s *Snapshot) Room(slot int) Room { return s.state.Rooms[slot] }
 
 // Ascend implements Reader.
 func (s *Snapshot) Ascend(from, to []byte, fn func(key, value []byte) bool) {
-	s.view.ascend(from, to, walk{}, s.whileAlive(fn))
+	s.view.ascend(from, to, walk{patience: waitInTurn}, s.whileAlive(fn))
 }
 
 // Descend implements Reader.
 func (s *Snapshot) Descend(from, to []byte, fn func(key, value []byte) bool) {
-	s.view.descend(from, to, walk{}, s.whileAlive(fn))
+	s.view.descend(from, to, walk{patience: waitInTurn}, s.whileAlive(fn))
 }
 
 // whileAlive asks for the time every few rows.

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -11,18 +12,23 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	machine "github.com/parlorchat/parlor/metric/memory"
 )
 
 // TestHugeFigures fills a node with PARLOR_HUGE gigabytes of values of 1 to 7 KB,
 // half of them in order and the rest not, reads and writes them at random,
 // starts it anew and has it compact its table. It looks at the memory that is
-// the node's own all the time, which must stay below 1 GB.
+// the node's own all the time, which must stay below 1 GB. Only where the test itself
+// has so little, in a container or a control group, the page cache has no more either.
 func TestHugeFigures(t *testing.T) {
 	gigabytes, err := strconv.ParseFloat(os.Getenv("PARLOR_HUGE"), 64)
 	if err != nil {
 		t.Skip("set PARLOR_HUGE to how many gigabytes the figures are wanted for")
 	}
-	t.Setenv("GOMEMLIMIT", "1GiB") // as on a small machine
+	if machine.Limit() > 1<<30 {
+		t.Setenv("GOMEMLIMIT", "1GiB") // as on a small machine
+	}
 	g := startGroup(t, 1, nil)
 	m := g.members[0]
 	memory := watchMemory(t, m)
@@ -38,6 +44,8 @@ func TestHugeFigures(t *testing.T) {
 	h.tell(t, memory)
 
 	h.use(t, 30*time.Second)
+	h.crowd(t, "GET", 10*time.Second)
+	h.crowd(t, "SET", 10*time.Second)
 	t.Logf("%s", memory)
 	if err := m.kill(); err != nil {
 		t.Fatal(err)
@@ -167,60 +175,84 @@ func numbers(from, to int, number func(i int) int) []int {
 // answers, one write in four.
 func (h *huge) use(t *testing.T, d time.Duration) {
 	t.Helper()
-	var clients sync.WaitGroup
-	var mu sync.Mutex
-	took := map[string][]time.Duration{}
-	deadline := time.Now().Add(d)
-	for range 4 {
-		clients.Go(func() {
-			c := dialRaw(t, h.m.resp)
-			defer c.close()
-			mine := map[string][]time.Duration{}
-			for time.Now().Before(deadline) {
-				i, what := rand.IntN(h.values), "GET"
-				begun := time.Now()
-				if rand.IntN(4) == 0 {
-					what = "SET"
-					if !h.stays(i) {
-						i -= i % 5
-					}
-					c.send("SET", hugeKey(i), hugeText(i))
-				} else {
-					c.send("GET", hugeKey(i))
-				}
-				r := c.flush(t, 1)[0]
-				if r[0] == '-' {
-					if !mayRetry(r) {
-						t.Errorf("%s: %.100s", what, r)
-						return
-					}
-					h.busy.Add(1)
-					continue
-				}
-				mine[what] = append(mine[what], time.Since(begun))
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for what, all := range mine {
-				took[what] = append(took[what], all...)
-			}
-		})
-	}
-	clients.Wait()
+	took := h.run(t, d, slices.Repeat([]func() (string, []string){func() (string, []string) {
+		return h.random([]string{"SET", "GET", "GET", "GET"}[rand.IntN(4)])
+	}}, 4))
 	doing := "alone"
 	if v := gauges(t.Context(), h.m); v["parlor_table_compaction_running"] > 0 {
 		doing = "beside a compaction"
 	}
-	for _, what := range []string{"GET", "SET"} {
+	tellTimes(t, doing, d, took)
+}
+
+// crowd has fifty clients read or write values at random, and one more read the same key
+// every millisecond: he needs no disk, and should not wait for theirs.
+func (h *huge) crowd(t *testing.T, command string, d time.Duration) {
+	t.Helper()
+	clients := slices.Repeat([]func() (string, []string){func() (string, []string) { return h.random(command) }}, 50)
+	every := time.NewTicker(time.Millisecond)
+	defer every.Stop()
+	tellTimes(t, "in a crowd", d, h.run(t, d, append(clients, func() (string, []string) {
+		<-every.C
+		return "GET of one value", []string{"GET", hugeKey(0)}
+	})))
+}
+
+// random gives a GET or a SET of some value, and what it is called.
+func (h *huge) random(command string) (what string, args []string) {
+	what, i := command+" of a random value", rand.IntN(h.values)
+	if command == "GET" {
+		return what, []string{command, hugeKey(i)}
+	}
+	if !h.stays(i) {
+		i -= i % 5
+	}
+	return what, []string{command, hugeKey(i), hugeText(i)}
+}
+
+// run has clients send one command after the other, and tells how long these took, by what
+// they call them.
+func (h *huge) run(t *testing.T, d time.Duration, clients []func() (what string, args []string)) map[string][]time.Duration {
+	var running sync.WaitGroup
+	var mu sync.Mutex
+	took := map[string][]time.Duration{}
+	deadline := time.Now().Add(d)
+	for _, next := range clients {
+		running.Go(func() {
+			c := dialRaw(t, h.m.resp)
+			defer c.close()
+			for time.Now().Before(deadline) {
+				what, args := next()
+				begun := time.Now()
+				c.send(args...)
+				if r := c.flush(t, 1)[0]; mayRetry(r) {
+					h.busy.Add(1)
+					continue
+				} else if r[0] == '-' {
+					t.Errorf("%s: %.100s", what, r)
+					return
+				}
+				mu.Lock()
+				took[what] = append(took[what], time.Since(begun))
+				mu.Unlock()
+			}
+		})
+	}
+	if running.Wait(); t.Failed() {
+		t.FailNow()
+	}
+	return took
+}
+
+func tellTimes(t *testing.T, doing string, d time.Duration, took map[string][]time.Duration) {
+	t.Helper()
+	for _, what := range slices.Sorted(maps.Keys(took)) {
 		all := took[what]
-		if len(all) == 0 {
-			continue
-		}
 		slices.Sort(all)
 		at := func(share float64) time.Duration {
 			return all[int(share*float64(len(all)-1))].Round(10 * time.Microsecond)
 		}
-		t.Logf("%s of a random value, %s: %.0f a second, p50 %v, p99 %v, longest %v", what, doing, float64(len(all))/d.Seconds(), at(0.5), at(0.99), at(1))
+		t.Logf("%s, %s: %.0f a second, p50 %v, p99 %v, longest %v", what, doing, float64(len(all))/d.Seconds(), at(0.5), at(0.99), at(1))
 	}
 }
 

@@ -28,7 +28,15 @@ func (l *limited) work(bytes int64) {
 }
 
 func (l *limited) Get(key []byte) (value []byte, ok bool) {
-	value, ok = l.Reader.Get(key)
+	done := true
+	if l.hurried == nil {
+		value, ok = l.Reader.Get(key)
+	} else {
+		value, ok, done = l.hurried.GetSoon(key)
+	}
+	if !done {
+		l.end()
+	}
 	l.look(value)
 	return value, ok
 }
@@ -74,7 +82,7 @@ func (l *limited) looking(fn func(key, value []byte) bool) func(key, value []byt
 }
 
 // Within calls fn, which reads from t, a reader. If it looks at more than so many
-// rows, of which a large value is several, or a walk takes long for other reasons
+// rows, of which a large value is several, or reading takes long for other reasons
 // (storage.Hurried), it is ended in the middle, and Within says that it is not done.
 func (t *Tx) Within(rows int, fn func()) (done bool) {
 	all := t.rows

@@ -13,8 +13,17 @@ import (
 // disordered are rows of which much was written just now.
 type disordered struct{ storage.Reader }
 
+func (d disordered) GetSoon(key []byte) (value []byte, ok, done bool) {
+	value, ok = d.Get(key)
+	return value, ok, true
+}
 func (disordered) AscendSoon(_, _ []byte, _ func(key, value []byte) bool) bool  { return false }
 func (disordered) DescendSoon(_, _ []byte, _ func(key, value []byte) bool) bool { return false }
+
+// onDisk are rows of which none is in memory.
+type onDisk struct{ disordered }
+
+func (onDisk) GetSoon([]byte) (value []byte, ok, done bool) { return nil, false, false }
 
 // A read within its limit is done; one that looks at more is ended where it is,
 // however it goes on, and the reader is good for others.
@@ -64,6 +73,13 @@ func TestReadsWithinALimit(t *testing.T) {
 	}
 	if unsorted.Within(20, func() { _ = unsorted.LEach([]byte("list"), 0, 10, false, func([]byte) bool { return true }) }) {
 		t.Error("a walk did not wait for order")
+	}
+	cold := keyspace.NewReader(onDisk{disordered{&s.Rows}}, s.Now)
+	if cold.Within(20, func() { _, _ = cold.LLen([]byte("list")) }) {
+		t.Error("a key that is on the disk only was taken for none")
+	}
+	if n, err := cold.LLen([]byte("list")); n != 100 || err != nil {
+		t.Errorf("for who waits the list has %d elements: %v", n, err)
 	}
 	defer func() {
 		if p := recover(); p != "of somebody else" {

@@ -1,0 +1,316 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"sort"
+	"unsafe"
+
+	"go.etcd.io/bbolt"
+)
+
+// tree is the rows of a data file as the pages that they lie in, when a transaction began.
+// The zero value has nothing that could be lacking.
+type tree struct {
+	mapped   []byte
+	pageSize int64
+	root     uint64
+	cache    *pageCache
+}
+
+// treeOf gives the tree of the rows, which is valid until their transaction ends or
+// commits.
+func treeOf(rows *bbolt.Bucket, cache *pageCache) tree {
+	if cache.system == nil || rows.Root() == 0 { // 0: so few that they lie in the page that names them
+		return tree{}
+	}
+	info := rows.Tx().DB().Info()
+	first := *(**byte)(unsafe.Pointer(&info.Data))
+	return tree{unsafe.Slice(first, rows.Tx().Size()), int64(info.PageSize), uint64(rows.Root()), cache}
+}
+
+func (t *tree) cold() bool { return t.cache != nil && t.cache.cold() }
+
+func (t *tree) doubts() bool { return t.cache != nil && t.cache.doubts() }
+
+const (
+	// wholeNode is up to how many bytes a node is read as a whole. Larger ones are of up
+	// to four large rows, of which only those are read that are wanted.
+	wholeNode = 64 << 10
+	// mostRounds is how often a reader waits for one scout: for each level of the tree, and
+	// for what follows a node's first page. Pages may go as fast as they come, or never come.
+	mostRounds = 32
+	// mostLoaded is how many bytes are read at once for rows that will be wanted later.
+	mostLoaded = 4 << 20
+	// mostNodes is how many a scout enters on one way. In a damaged tree it may have no end.
+	mostNodes = 1024
+)
+
+// scout goes through a tree where bbolt is about to go. He touches nothing that is not in
+// memory, and notes it instead. What makes no sense he takes for the end of his way: it is
+// for the reader to find damage.
+type scout struct {
+	tree
+	lacking []span
+	passed  int64 // bytes of leaves and of large rows, lacking or not
+	nodes   int   // that he has entered on this way
+
+	key   []byte // where he begins
+	back  bool   // he goes to the rows before key; nil is behind all then
+	until int64  // he goes on as long as he has passed less
+	met   bool   // the row with key
+	edge  []byte // key of the last row that he has passed; nil: he has not come to any
+}
+
+// errand is what a scout is sent for.
+type errand struct {
+	kind  errandKind
+	keys  [][]byte // of toRows and toLeaves
+	key   []byte   // of the others
+	ahead int64    // bytes of rows that a walk will pass, about; one row at least is
+}
+
+type errandKind uint8
+
+const (
+	toRow    errandKind = iota // Get of a key
+	toRows                     // … of several, as far as mostLoaded goes
+	toLeaves                   // writes to keys in ascending order, likewise: a leaf is written anew as a whole
+	upward                     // a walk from the key on
+	downward                   // a walk from the row before it on
+)
+
+// bring sees to it that what an errand needs is in memory, as far as that can be done. It
+// gives the last key that a walk can go to now, or that can be written, and is not done if the reader would have
+// to wait and will not.
+func (t *tree) bring(e errand, p patience) (edge []byte, done bool) {
+	if t.cache == nil {
+		return nil, true
+	}
+	for round := range mostRounds {
+		s := scout{tree: *t}
+		s.run(e)
+		if round == 0 {
+			t.cache.found(len(s.lacking) == 0)
+		}
+		if len(s.lacking) == 0 {
+			return s.edge, true
+		}
+		if p == waitNever {
+			return nil, false
+		}
+		t.cache.load(t.mapped, s.lacking, p)
+	}
+	return nil, true
+}
+
+func (s *scout) run(e errand) {
+	switch e.kind {
+	case toRow:
+		s.toRow(e.key)
+	case toRows:
+		for i := 0; i < len(e.keys) && s.passed < mostLoaded; i++ {
+			s.toRow(e.keys[i])
+		}
+	case toLeaves:
+		s.toLeaves(s.root, e.keys)
+	default:
+		s.walk(e.key, e.kind == downward, e.ahead)
+	}
+}
+
+// toRow goes to a row or, if there is none, to the two that prove it (fileRows.absent).
+func (s *scout) toRow(key []byte) {
+	before := len(s.lacking)
+	if s.walk(key, false, 0); !s.met && len(s.lacking) == before {
+		s.walk(key, true, 0)
+	}
+}
+
+func (s *scout) walk(key []byte, back bool, ahead int64) {
+	s.key, s.back, s.until, s.met, s.edge, s.nodes = key, back, s.passed+ahead, false, nil, 0
+	s.enter(s.root)
+}
+
+// enter passes the rows of a node and of those below it, and says whether to go on.
+func (s *scout) enter(page uint64) (more bool) {
+	n, ok := s.node(page)
+	if !ok {
+		return s.pass(s.pageSize)
+	}
+	at := n.count
+	if s.key != nil || !s.back {
+		at = n.search(s.key)
+	}
+	if n.leaf {
+		return s.passRows(&n, at)
+	}
+	if at == n.count || !bytes.Equal(n.key(at), s.key) {
+		at = max(at-1, 0)
+	}
+	for i := at; i >= 0 && i < n.count; i += s.step() {
+		if !s.enter(n.child(i)) {
+			return false
+		}
+	}
+	return true
+}
+
+// pass counts bytes, and says whether to go on.
+func (s *scout) pass(bytes int64) (more bool) {
+	s.passed += bytes
+	return s.passed < s.until
+}
+
+func (s *scout) step() int {
+	if s.back {
+		return -1
+	}
+	return 1
+}
+
+// passRows passes the rows of a leaf, of which at is the first at or behind his key.
+func (s *scout) passRows(n *node, at int) (more bool) {
+	last := n.count - 1
+	if s.back {
+		at, last = at-1, 0
+	}
+	if at < 0 || at == n.count {
+		return true
+	}
+	s.met = s.met || bytes.Equal(n.key(at), s.key)
+	if len(n.bytes) <= wholeNode {
+		s.edge = n.key(last)
+		return s.pass(int64(len(n.bytes)))
+	}
+	for i := at; i >= 0 && i < n.count; i += s.step() {
+		row := n.place(i, true)
+		s.has(row)
+		s.edge = n.key(i)
+		if !s.pass(row.to - row.from) {
+			return false
+		}
+	}
+	return true
+}
+
+// toLeaves goes to all of the leaves that keys, in order, belong in.
+func (s *scout) toLeaves(page uint64, keys [][]byte) {
+	n, ok := s.node(page)
+	if !ok {
+		return
+	}
+	if n.leaf {
+		if len(n.bytes) > wholeNode {
+			s.has(span{n.from, n.from + int64(len(n.bytes))})
+		}
+		s.pass(int64(len(n.bytes)))
+		s.edge = keys[len(keys)-1]
+		return
+	}
+	for len(keys) > 0 && s.passed < mostLoaded {
+		next := n.search(keys[0])
+		if next == 0 || next < n.count && bytes.Equal(n.key(next), keys[0]) {
+			next++
+		}
+		below := len(keys)
+		if next < n.count {
+			below = max(1, sort.Search(len(keys), func(i int) bool { return bytes.Compare(keys[i], n.key(next)) >= 0 }))
+		}
+		s.toLeaves(n.child(next-1), keys[:below])
+		keys = keys[below:]
+	}
+}
+
+// has says whether a part of the file is in memory, and notes it if not.
+func (s *scout) has(part span) bool {
+	if part.from == part.to || s.cache.system.has(s.mapped, part) {
+		return true
+	}
+	s.lacking = append(s.lacking, part)
+	return false
+}
+
+// node gives the node that begins at a page, if its keys are in memory.
+func (s *scout) node(page uint64) (n node, ok bool) {
+	if s.nodes++; s.nodes > mostNodes || page < 2 || page >= uint64(int64(len(s.mapped))/s.pageSize) {
+		return n, false
+	}
+	from, seen := int64(page)*s.pageSize, s.cache.wasSeen(page)
+	if !seen && !s.has(span{from, from + s.pageSize}) {
+		return n, false
+	}
+	if n, ok = nodeAt(s.mapped, from, s.pageSize); !ok {
+		return n, false
+	}
+	if size := int64(len(n.bytes)); size > wholeNode {
+		return n, s.hasKeys(&n)
+	} else if !seen && !s.has(span{from + s.pageSize, from + size}) {
+		return n, false
+	}
+	if !seen {
+		s.cache.see(page)
+	}
+	return n, true
+}
+
+// hasKeys is has for the keys of a large node, which lie between its values.
+func (s *scout) hasKeys(n *node) bool {
+	if heads := int64(pageHeader + n.count*elementSize); heads > s.pageSize && !s.has(span{n.from, n.from + heads}) {
+		return false
+	}
+	all := true
+	for i := range n.count {
+		all = s.has(n.place(i, false)) && all
+	}
+	return all
+}
+
+// node is a page of a tree with those that follow it, in the map. See pages.go for what
+// is in it.
+type node struct {
+	bytes []byte
+	from  int64 // where in the file
+	count int   // elements
+	leaf  bool
+}
+
+// nodeAt reads the head of a node, and says whether it can be one.
+func nodeAt(mapped []byte, from, pageSize int64) (n node, ok bool) {
+	head, order := mapped[from:from+pageHeader], binary.NativeEndian
+	flags, count, size := order.Uint16(head[8:]), int(order.Uint16(head[10:])), (int64(order.Uint32(head[12:]))+1)*pageSize
+	if flags != leafFlag && flags != branchFlag || count == 0 || size > int64(len(mapped))-from || int64(pageHeader+count*elementSize) > size {
+		return n, false
+	}
+	return node{mapped[from : from+size], from, count, flags == leafFlag}, true
+}
+
+// place says where the key of an element is in the file, or key and value; never
+// outside of the node.
+func (n *node) place(i int, withValue bool) span {
+	at, order := pageHeader+i*elementSize, binary.NativeEndian
+	head := n.bytes[at : at+elementSize]
+	var value int64
+	if n.leaf {
+		if head = head[4:]; withValue {
+			value = int64(order.Uint32(head[8:]))
+		}
+	}
+	from, size := int64(at)+int64(order.Uint32(head)), int64(len(n.bytes))
+	return span{n.from + min(from, size), n.from + min(from+int64(order.Uint32(head[4:]))+value, size)}
+}
+
+func (n *node) key(i int) []byte {
+	s := n.place(i, false)
+	return n.bytes[s.from-n.from : s.to-n.from]
+}
+
+// child is the page that an element of a branch points to.
+func (n *node) child(i int) uint64 {
+	return binary.NativeEndian.Uint64(n.bytes[pageHeader+i*elementSize+8:])
+}
+
+// search gives the first element at or behind a key; count if there is none.
+func (n *node) search(key []byte) int {
+	return sort.Search(n.count, func(i int) bool { return bytes.Compare(n.key(i), key) >= 0 })
+}

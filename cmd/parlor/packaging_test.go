@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,6 +58,55 @@ func TestWhatAPurgeLeaves(t *testing.T) {
 		})
 		if err != nil || strings.Join(left, " ") != c.left {
 			t.Errorf("after %s of %q, %q is left, not %q; %v", c.call, c.there, left, c.left, err)
+		}
+	}
+}
+
+// What the node asks of the kernel by number it does without if that refuses: so nobody
+// would notice that the unit forbids it, but for a slower node.
+func TestTheUnitAllowsWhatTheNodeAsksOfTheKernel(t *testing.T) {
+	listing, err := exec.CommandContext(t.Context(), "systemd-analyze", "syscall-filter").Output()
+	if err != nil {
+		t.Skip("systemd does not tell its groups of calls: ", err)
+	}
+	groups, group := map[string][]string{}, ""
+	for line := range strings.Lines(string(listing)) {
+		if name := strings.TrimSpace(line); strings.HasPrefix(line, "@") {
+			group = name
+		} else {
+			groups[group] = append(groups[group], name)
+		}
+	}
+	allowed := map[string]bool{}
+	var allow func(names []string, yes bool)
+	allow = func(names []string, yes bool) {
+		for _, name := range names {
+			allowed[name] = yes
+			if strings.HasPrefix(name, "@") {
+				allow(groups[name], yes)
+			}
+		}
+	}
+	unit, err := os.ReadFile("packaging/parlor.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(?m)^SystemCallFilter=(~?)(.*)$`).FindAllStringSubmatch(string(unit), -1) {
+		allow(strings.Fields(m[2]), m[1] == "")
+	}
+	allowed["setgroups"] = true // by commands that root types, not by the service
+	for _, pattern := range []string{"../../*/*.go", "../../*/*/*.go"} {
+		files, _ := filepath.Glob(pattern)
+		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.Contains(f, "test") }) {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range regexp.MustCompile(`\.SYS_(\w+)`).FindAllSubmatch(source, -1) {
+				if call := strings.ToLower(string(m[1])); !allowed[call] {
+					t.Errorf("%s calls %s, which the unit forbids", file, call)
+				}
+			}
 		}
 	}
 }

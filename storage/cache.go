@@ -2,11 +2,12 @@ package storage
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/zeebo/xxh3"
 )
 
 // bbolt reads a data file through its map. Who touches a page that the system does not have
@@ -43,8 +44,8 @@ const (
 	// appends stand in one queue with their pages.
 	mostWaiting = 32
 	// A table counts as warm when warmAfter scouts in a row have found all in memory.
-	// Then one reader in warmSample sends one.
-	warmAfter  = 1024
+	// Then one is sent for one key in warmSample.
+	warmAfter  = 4096
 	warmSample = 16
 	// seenPages is how many pages are believed to be in memory, because they were a moment ago.
 	seenPages = 4096
@@ -70,8 +71,8 @@ func newPageCache(system pager, waits *diskWaits) *pageCache {
 // cold says whether pages were lacking lately.
 func (c *pageCache) cold() bool { return c.system != nil && c.warmth.Load() < warmAfter }
 
-// doubts says whether a reader is to send a scout.
-func (c *pageCache) doubts() bool { return c.cold() || rand.Uint32()%warmSample == 0 }
+// doubts says whether who reads at a key is to send a scout.
+func (c *pageCache) doubts(key []byte) bool { return c.cold() || xxh3.Hash(key)%warmSample == 0 }
 
 // found is told whether a scout has found all.
 func (c *pageCache) found(all bool) {

@@ -370,6 +370,10 @@ func inSteps(rows *overlay, limit func() steps, memory []row, fn func(rows []row
 
 const noLimit = math.MaxInt
 
+// mostBrought is after how many bytes of leaves a transaction of a cold table ends. bbolt
+// copies them when it commits: until then they must stay in a page cache that is too small.
+const mostBrought = 64 << 20
+
 // put writes rows until the transaction changes about so many pages, and tells
 // how many it wrote. It looks at the pages after some rows only.
 func (w *writing) put(tx *bbolt.Tx, rows []row, pages int) (n int, err error) {
@@ -381,7 +385,7 @@ func (w *writing) put(tx *bbolt.Tx, rows []row, pages int) (n int, err error) {
 		}
 		if n++; n%some == 0 {
 			stats := tx.Stats()
-			if stats.GetNodeCount() >= int64(pages) {
+			if stats.GetNodeCount() >= int64(pages) || into.brought >= mostBrought && pages != noLimit {
 				break
 			}
 		}

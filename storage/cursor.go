@@ -125,7 +125,7 @@ const (
 // begin is told where a walk is about to begin.
 func (l *lookout) begin(way errandKind, key []byte) bool {
 	l.way, l.edge, l.ahead = way, nil, 0
-	return !l.tree.doubts() || l.send(key)
+	return !l.tree.doubts(key) || l.send(key)
 }
 
 // leave is told of the row that the walk is about to leave.
@@ -154,9 +154,10 @@ func (l *lookout) arrive(key, value []byte) bool {
 	return l.send(key)
 }
 
-func (l *lookout) send(key []byte) (done bool) {
+func (l *lookout) send(key []byte) bool {
 	l.blind = 0
-	if l.edge, done = l.tree.bring(errand{kind: l.way, key: key, ahead: l.ahead}, l.patience); !l.tree.cold() {
+	r, done := l.tree.bring(errand{kind: l.way, key: key, ahead: l.ahead}, l.patience)
+	if l.edge = r.edge; !l.tree.cold() {
 		l.edge, l.ahead = nil, 0
 	}
 	return done

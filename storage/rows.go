@@ -44,7 +44,7 @@ func (r *fileRows) cursor() *bbolt.Cursor {
 // Get gives the value of a row, nil if there is none. It is not done if the reader
 // would have to wait for the disk and will not.
 func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
-	scouted := r.tree.doubts()
+	scouted := r.tree.doubts(key)
 	if scouted && !r.reach(key, p) {
 		return nil, false
 	}
@@ -111,6 +111,7 @@ type rowWriter struct {
 	bucket   *bbolt.Bucket
 	tree     tree   // of the bucket
 	expected int    // so many of the rows of putAt
+	brought  int64  // bytes of their leaves, if the table is cold
 	memory   []byte // the last piece for values with their sums; all are used until the end of the transaction
 }
 
@@ -144,8 +145,9 @@ func (w *rowWriter) expect(rows []row) (n int) {
 			return len(rows)
 		}
 	}
-	edge, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, waitFirst)
-	n, _ = slices.BinarySearchFunc(keys[:len(rows)], edge, bytes.Compare)
+	r, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, waitFirst)
+	w.brought += r.passed
+	n, _ = slices.BinarySearchFunc(keys[:len(rows)], r.edge, bytes.Compare)
 	return n + 1
 }
 

@@ -31,7 +31,7 @@ func treeOf(rows *bbolt.Bucket, cache *pageCache) tree {
 
 func (t *tree) cold() bool { return t.cache != nil && t.cache.cold() }
 
-func (t *tree) doubts() bool { return t.cache != nil && t.cache.doubts() }
+func (t *tree) doubts(key []byte) bool { return t.cache != nil && t.cache.doubts(key) }
 
 const (
 	// wholeNode is up to how many bytes a node is read as a whole. Larger ones are of up
@@ -51,15 +51,20 @@ const (
 // for the reader to find damage.
 type scout struct {
 	tree
+	report
 	lacking []span
-	passed  int64 // bytes of leaves and of large rows, lacking or not
-	nodes   int   // that he has entered on this way
+	nodes   int // that he has entered on this way
 
 	key   []byte // where he begins
 	back  bool   // he goes to the rows before key; nil is behind all then
 	until int64  // he goes on as long as he has passed less
 	met   bool   // the row with key
-	edge  []byte // key of the last row that he has passed; nil: he has not come to any
+}
+
+// report is how far a scout has come.
+type report struct {
+	edge   []byte // the last key that a walk can go to, or that can be written; nil: he has not come to any
+	passed int64  // bytes of leaves and of large rows
 }
 
 // errand is what a scout is sent for.
@@ -81,11 +86,10 @@ const (
 )
 
 // bring sees to it that what an errand needs is in memory, as far as that can be done. It
-// gives the last key that a walk can go to now, or that can be written, and is not done if the reader would have
-// to wait and will not.
-func (t *tree) bring(e errand, p patience) (edge []byte, done bool) {
+// is not done if the reader would have to wait and will not.
+func (t *tree) bring(e errand, p patience) (r report, done bool) {
 	if t.cache == nil {
-		return nil, true
+		return r, true
 	}
 	for round := range mostRounds {
 		s := scout{tree: *t}
@@ -94,14 +98,14 @@ func (t *tree) bring(e errand, p patience) (edge []byte, done bool) {
 			t.cache.found(len(s.lacking) == 0)
 		}
 		if len(s.lacking) == 0 {
-			return s.edge, true
+			return s.report, true
 		}
 		if p == waitNever {
-			return nil, false
+			return r, false
 		}
 		t.cache.load(t.mapped, s.lacking, p)
 	}
-	return nil, true
+	return r, true
 }
 
 func (s *scout) run(e errand) {

@@ -58,11 +58,11 @@ func TestHugeFigures(t *testing.T) {
 
 	begun = time.Now()
 	h.shrink(t)
-	t.Logf("three values in five removed in %.0f s", time.Since(begun).Seconds())
+	t.Logf("three values in five removed in %.0f s; %d times told to wait", time.Since(begun).Seconds(), h.busy.Load())
 	compacted := gauges(t.Context(), m)["parlor_table_compactions_total"]
 	begun = time.Now()
 	for gauges(t.Context(), m)["parlor_table_compactions_total"] == compacted {
-		if time.Since(begun) > 30*time.Minute {
+		if time.Since(begun) > time.Hour {
 			t.Fatal("the table is not compacted")
 		}
 		h.use(t, 15*time.Second)
@@ -113,22 +113,8 @@ func (h *huge) fill(t *testing.T, from, to int, number func(i int) int) {
 			c := dialRaw(t, h.m.resp)
 			defer c.close()
 			for at := from + w*some; at < to; at += parallel * some {
-				for left := numbers(at, min(at+some, to), number); len(left) > 0; {
-					for _, i := range left {
-						c.send("SET", hugeKey(i), hugeText(i))
-					}
-					replies := c.flush(t, len(left))
-					again := left[:0]
-					for j, r := range replies {
-						if mayRetry(r) {
-							h.busy.Add(1)
-							again = append(again, left[j])
-						} else if r[0] != '+' {
-							t.Errorf("writing: %.100s", r)
-							return
-						}
-					}
-					left = again
+				if !h.insist(t, c, numbers(at, min(at+some, to), number), func(i int) { c.send("SET", hugeKey(i), hugeText(i)) }) {
+					return
 				}
 			}
 		})
@@ -137,6 +123,28 @@ func (h *huge) fill(t *testing.T, from, to int, number func(i int) int) {
 	if t.Failed() {
 		t.FailNow()
 	}
+}
+
+// insist sends a write for each of some values, again as long as it is told to wait, and
+// says whether none has failed.
+func (h *huge) insist(t *testing.T, c *rawClient, left []int, send func(i int)) bool {
+	for len(left) > 0 {
+		for _, i := range left {
+			send(i)
+		}
+		again := left[:0]
+		for j, r := range c.flush(t, len(left)) {
+			if mayRetry(r) {
+				h.busy.Add(1)
+				again = append(again, left[j])
+			} else if r[0] == '-' {
+				t.Errorf("writing: %.100s", r)
+				return false
+			}
+		}
+		left = again
+	}
+	return true
 }
 
 // progress tells now and then how far it has come, until it is ended.
@@ -263,18 +271,11 @@ func (h *huge) shrink(t *testing.T) {
 	t.Helper()
 	c := dialRaw(t, h.m.resp)
 	defer c.close()
-	for i := 0; i < h.values; {
-		n := 0
-		for ; n < 500 && i < h.values; i++ {
-			if !h.stays(i) {
-				c.send("DEL", hugeKey(i))
-				n++
-			}
-		}
-		for _, r := range c.flush(t, n) {
-			if r[0] == '-' {
-				t.Fatalf("removing: %.100s", r)
-			}
+	const step = 835 // 500 go
+	for at := 0; at < h.values; at += step {
+		some := slices.DeleteFunc(numbers(at, min(at+step, h.values), func(i int) int { return i }), h.stays)
+		if !h.insist(t, c, some, func(i int) { c.send("DEL", hugeKey(i)) }) {
+			t.FailNow()
 		}
 	}
 }

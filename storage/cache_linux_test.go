@@ -63,6 +63,9 @@ type coldTable struct {
 }
 
 func newColdTable(t *testing.T, rows map[string]string) *coldTable {
+	if unix.Getpagesize() != 4096 {
+		t.Skip("what is counted here are pages of 4 KB")
+	}
 	t.Parallel()
 	debug.SetPanicOnFault(true) // of this goroutine
 	c := &coldTable{pager: &strictPager{t: t}, rows: rows, keys: slices.Sorted(maps.Keys(rows))}

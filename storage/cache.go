@@ -46,7 +46,7 @@ const (
 	// A table counts as warm when warmAfter scouts in a row have found all in memory.
 	// Then one is sent for one key in warmSample.
 	warmAfter  = 4096
-	warmSample = 16
+	warmSample = 64
 	// seenPages is how many pages are believed to be in memory, because they were a moment ago.
 	seenPages = 4096
 )

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,6 +15,9 @@ import (
 type LogStore struct {
 	inner raft.LogStore
 	fatal func(error)
+	// removing keeps readers and removals apart. raft-wal 0.4.2 means to keep a file open
+	// for who reads it, but knows only of readers who have come since its last change.
+	removing sync.RWMutex
 }
 
 var (
@@ -47,7 +51,9 @@ func (s *LogStore) LastIndex() (uint64, error) {
 
 // GetLog implements raft.LogStore.
 func (s *LogStore) GetLog(index uint64, l *raft.Log) error {
+	s.removing.RLock()
 	err := s.inner.GetLog(index, l)
+	s.removing.RUnlock()
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
@@ -79,6 +85,8 @@ func (s *LogStore) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (s *LogStore) DeleteRange(first, last uint64) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	return s.check(fmt.Sprintf("removing log entries %d to %d", first, last), s.inner.DeleteRange(first, last))
 }
 

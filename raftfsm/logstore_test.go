@@ -2,9 +2,15 @@ package raftfsm
 
 import (
 	"errors"
+	"runtime"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
 )
 
 // brokenLog is a log store whose disk fails.
@@ -117,5 +123,61 @@ func TestLogStoreChecksEntries(t *testing.T) {
 	}
 	if err := s.GetLog(2, &l); !errors.Is(err, ErrDamaged) || len(fatal) != 1 {
 		t.Errorf("a damaged entry: %v, fatal %v", err, fatal)
+	}
+}
+
+// interrupted is a file system on which something happens before the next read.
+type interrupted struct {
+	walfs.FS
+	by atomic.Pointer[func()]
+}
+
+func (i *interrupted) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f, err := i.FS.Create(dir, name, size)
+	return interruptedFile{f, i}, err
+}
+
+type interruptedFile struct {
+	types.WritableFile
+	on *interrupted
+}
+
+func (f interruptedFile) ReadAt(p []byte, at int64) (int, error) {
+	if by := f.on.by.Swap(nil); by != nil {
+		(*by)()
+	}
+	return f.WritableFile.ReadAt(p, at)
+}
+
+// A leader reads for a follower that is behind while checkpoints cut its log. A file that
+// was closed under the reader would be a storage error, and the end of the process.
+func TestAnEntryIsReadWhileItsFileIsRemoved(t *testing.T) {
+	dir, files := t.TempDir(), new(interrupted)
+	w, err := wal.Open(dir, wal.WithSegmentFiler(segment.NewFiler(dir, files)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	logs := NewLogStore(w, func(err error) { t.Errorf("fatal: %v", err) })
+	appendLogs(t, logs, 1, 3, 1)
+
+	removed := make(chan error, 1)
+	remove := func() { // as far as that gets without the reader
+		go func() { removed <- errors.Join(logs.DeleteRange(1, 1), logs.DeleteRange(2, 3)) }()
+		for len(removed) == 0 && logs.removing.TryRLock() {
+			logs.removing.RUnlock()
+			runtime.Gosched()
+		}
+	}
+	files.by.Store(&remove)
+	var l raft.Log
+	if err := logs.GetLog(2, &l); err != nil || l.Index != 2 {
+		t.Errorf("entry %d was read: %v", l.Index, err)
+	}
+	if err := <-removed; err != nil {
+		t.Fatal(err)
+	}
+	if err := logs.GetLog(2, &l); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("afterwards: %v", err)
 	}
 }

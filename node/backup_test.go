@@ -162,6 +162,43 @@ func TestARunningGroupGoesBackToABackup(t *testing.T) {
 	}
 }
 
+func TestARestoreWaitsForItsMemberToCatchUp(t *testing.T) {
+	t.Parallel()
+	g, diskOf := formWithDisks(t, func(o *Options) {
+		renewing(o)
+		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 250*time.Millisecond, 250*time.Millisecond, 250*time.Millisecond
+	})
+	slow := g.members[g.follower()]
+	other := g.others(slow)[0]
+	file, _ := backupOf(t, other)
+	release := diskOf(slow).hold(t)
+	g.do(other, "SET", "later", "lost")
+
+	restored := make(chan error, 1)
+	go func() {
+		_, err := slow.Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
+		restored <- err
+	}()
+	var asked *Node
+	g.wait("the leader to be asked", func() bool {
+		asked = g.members[g.leader()]
+		if asked.transferring.TryLock() {
+			asked.transferring.Unlock()
+			return false
+		}
+		return true
+	})
+	if asked.TransferLeader(t.Context(), slow.NodeID()) == nil { // answered after the restore's request
+		t.Fatal("it leads without the last entry")
+	}
+	release()
+	must(t, <-restored)
+	must(t, other.ReadIndex(t.Context()))
+	if got := get(t, other, "later"); got != "" {
+		t.Errorf("what came after the backup is still there: %q", got)
+	}
+}
+
 func TestWritesGoOnWhileAGroupIsRestored(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, renewing)

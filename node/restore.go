@@ -109,24 +109,29 @@ func restoreError(err error) error {
 	return err
 }
 
-// leadHere makes this member the leader: only the leader can restore.
+// leadHere makes this member the leader: only the leader can restore. If it is behind
+// or busy, it has leadPatience to catch up.
 func (n *Node) leadHere(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leadPatience)
 	defer cancel()
+	refusal := fault.New(fault.NotLeader, "this member could not become the leader, which it must be to restore")
 	for !n.IsLeader() {
 		if _, votes := n.voters(); !votes {
 			return fault.New(fault.NotLeader, "this member has no vote in its group: restore on one that has")
 		}
 		r := n.routes.get()
 		if r.leader != "" && r.leader != n.id.NodeID {
-			if err := n.TransferLeader(ctx, n.id.NodeID); err != nil {
+			err := n.TransferLeader(ctx, n.id.NodeID)
+			if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.Behind || e.Code == fault.Unreachable) {
+				refusal = e
+			} else if err != nil && ctx.Err() == nil {
 				return fmt.Errorf("making this member the leader: %w", err)
 			}
 		}
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
-			return fault.New(fault.NotLeader, "this member could not become the leader, which it must be to restore")
+			return refusal
 		}
 	}
 	return nil

@@ -26,6 +26,7 @@ type machine struct {
 	files     *wal.WAL
 	logFiles  *raftfsm.LogFiles // that it is in
 	wal       *watchedLog
+	guarded   *raftfsm.LogStore
 	logs      raft.LogStore
 	stable    raft.StableStore
 }
@@ -149,6 +150,9 @@ func (m *machine) markLog(n *Node) error {
 
 // close closes what is open.
 func (m *machine) close() error {
+	if m.guarded != nil {
+		m.guarded.End()
+	}
 	var errs []error
 	if m.files != nil {
 		errs = append(errs, m.files.Close())
@@ -205,13 +209,13 @@ func (m *machine) openState(n *Node) error {
 	}
 	m.wal = &watchedLog{LogStore: files, observed: n.metrics.append.Update, grown: make(chan struct{}, 1)}
 	m.wal.step = n.opt.Limits.need(n.opt.disk(n.opt.Dir).Total) / 16
-	guarded := raftfsm.NewLogStore(m.wal, n.opt.Fatal)
-	if err := raftfsm.Reconcile(m.db, guarded); errors.Is(err, raftfsm.ErrTableOld) {
+	m.guarded = raftfsm.NewLogStore(m.wal, n.opt.Fatal)
+	if err := raftfsm.Reconcile(m.db, m.guarded); errors.Is(err, raftfsm.ErrTableOld) {
 		return fault.New(fault.Damaged, err.Error()+". The file of the table is gone, or an older one is in its place; what this member has promised is in its log. "+reseedHelps)
 	} else if err != nil {
 		return fmt.Errorf("bringing log and table in line: %w", err)
 	}
-	logs, err := raft.NewLogCache(logCache, raftfsm.NewLogBeside(guarded, m.db))
+	logs, err := raft.NewLogCache(logCache, raftfsm.NewLogBeside(m.guarded, m.db))
 	if err != nil {
 		return err
 	}

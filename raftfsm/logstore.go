@@ -15,9 +15,10 @@ import (
 type LogStore struct {
 	inner raft.LogStore
 	fatal func(error)
-	// removing keeps readers and removals apart. raft-wal 0.4.2 means to keep a file open
-	// for who reads it, but knows only of readers who have come since its last change.
-	removing sync.RWMutex
+	// files is shared by readers, and held alone by who may close one. raft-wal 0.4.2 means to keep
+	// a file open for who reads it, but knows only of readers who have come since its last change.
+	files sync.RWMutex
+	ended bool
 }
 
 var (
@@ -37,23 +38,50 @@ func (s *LogStore) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
+// End is called when raft has shut down, before the store below is closed. raft does not wait
+// for a goroutine of its leader that looks at the log every ten seconds: whoever reads from now
+// on gets raft.ErrRaftShutdown, and that is no failure of the disk.
+func (s *LogStore) End() {
+	s.files.Lock()
+	defer s.files.Unlock()
+	s.ended = true
+}
+
+// read calls fn while no file can be closed.
+func (s *LogStore) read(fn func() error) error {
+	s.files.RLock()
+	defer s.files.RUnlock()
+	if s.ended {
+		return raft.ErrRaftShutdown
+	}
+	return fn()
+}
+
 // FirstIndex implements raft.LogStore.
 func (s *LogStore) FirstIndex() (uint64, error) {
-	i, err := s.inner.FirstIndex()
-	return i, s.check("reading the log's first index", err)
+	return s.bound("reading the log's first index", s.inner.FirstIndex)
 }
 
 // LastIndex implements raft.LogStore.
 func (s *LogStore) LastIndex() (uint64, error) {
-	i, err := s.inner.LastIndex()
-	return i, s.check("reading the log's last index", err)
+	return s.bound("reading the log's last index", s.inner.LastIndex)
+}
+
+func (s *LogStore) bound(doing string, of func() (uint64, error)) (index uint64, err error) {
+	err = s.read(func() error {
+		index, err = of()
+		return s.check(doing, err)
+	})
+	return index, err
 }
 
 // GetLog implements raft.LogStore.
 func (s *LogStore) GetLog(index uint64, l *raft.Log) error {
-	s.removing.RLock()
+	return s.read(func() error { return s.getChecked(index, l) })
+}
+
+func (s *LogStore) getChecked(index uint64, l *raft.Log) error {
 	err := s.inner.GetLog(index, l)
-	s.removing.RUnlock()
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
@@ -85,8 +113,8 @@ func (s *LogStore) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (s *LogStore) DeleteRange(first, last uint64) error {
-	s.removing.Lock()
-	defer s.removing.Unlock()
+	s.files.Lock()
+	defer s.files.Unlock()
 	return s.check(fmt.Sprintf("removing log entries %d to %d", first, last), s.inner.DeleteRange(first, last))
 }
 

@@ -164,8 +164,8 @@ func TestAnEntryIsReadWhileItsFileIsRemoved(t *testing.T) {
 	removed := make(chan error, 1)
 	remove := func() { // as far as that gets without the reader
 		go func() { removed <- errors.Join(logs.DeleteRange(1, 1), logs.DeleteRange(2, 3)) }()
-		for len(removed) == 0 && logs.removing.TryRLock() {
-			logs.removing.RUnlock()
+		for len(removed) == 0 && logs.files.TryRLock() {
+			logs.files.RUnlock()
 			runtime.Gosched()
 		}
 	}
@@ -179,5 +179,26 @@ func TestAnEntryIsReadWhileItsFileIsRemoved(t *testing.T) {
 	}
 	if err := logs.GetLog(2, &l); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("afterwards: %v", err)
+	}
+}
+
+// A node that stops in good order must not end with a storage error.
+func TestWhoReadsTheLogAfterItsEndIsNotFatal(t *testing.T) {
+	w, err := wal.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	logs := NewLogStore(w, func(err error) { t.Errorf("fatal: %v", err) })
+	appendLogs(t, logs, 1, 1, 1)
+	logs.End()
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	_, first := logs.FirstIndex()
+	_, last := logs.LastIndex()
+	for _, err := range []error{first, last, logs.GetLog(1, new(raft.Log))} {
+		if !errors.Is(err, raft.ErrRaftShutdown) {
+			t.Errorf("the reader is told: %v", err)
+		}
 	}
 }

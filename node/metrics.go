@@ -129,6 +129,7 @@ func (n *Node) gauges(set *metrics.Set) {
 		metrics.WriteCounterUint64(w, "parlor_table_compactions_total", st.Compactions)
 		metrics.WriteCounterUint64(w, "parlor_table_disk_waits_total", st.DiskWaits)
 		metrics.WriteCounterUint64(w, "parlor_table_disk_read_bytes_total", st.DiskBytes)
+		metrics.WriteCounterFloat64(w, "parlor_long_reads_waited_seconds_total", st.ReadersWaited.Seconds())
 		metrics.WriteCounterUint64(w, "parlor_garbage_rows_total", st.GarbageCollected)
 	})
 }

@@ -93,8 +93,8 @@ func (n *Node) look(fn func(tx *keyspace.Tx) error) error {
 	})
 }
 
-// Walk is View for reads that take longer: fn sees one instant and holds
-// nobody up, for up to 30 seconds.
+// Walk is View for reads that take longer: fn sees one instant and holds no writer
+// up, for up to 30 seconds. It must wait for nothing: see storage.DB.Walk.
 func (n *Node) Walk(fn func(tx *keyspace.Tx) error) error {
 	if err := n.serves(); err != nil {
 		return err

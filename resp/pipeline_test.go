@@ -94,6 +94,7 @@ func TestLongReadsWalk(t *testing.T) {
 		c.do(large.args...)
 	}
 	c.do("SETRANGE", "string", "2000000", "v")
+	c.do("MSET", "text", strings.Repeat("t", 1000), "other", strings.Repeat("o", 1000))
 	last := fmt.Sprint("m", shortWalk)
 	for _, tc := range []struct {
 		walks int
@@ -103,12 +104,13 @@ func TestLongReadsWalk(t *testing.T) {
 		{0, "SCAN 0"}, {1, "SCAN 0 COUNT 100000"}, {0, "LRANGE list 0 9"}, {0, "LRANGE list -9 -1"}, {1, "LRANGE list 0 -1"}, {0, "LPOS list e7"},
 		{0, "ZSCORE ranked " + last}, {0, "ZRANK ranked m7"}, {1, "ZRANK ranked " + last}, {0, "ZCOUNT ranked 0 9"}, {1, "ZCOUNT ranked 0 +inf"},
 		{0, "ZRANGEBYSCORE ranked 7 9"}, {0, "ZRANGE ranked 0 9"}, {0, "ZREVRANGE ranked 0 9 WITHSCORES"}, {1, "ZRANGE ranked 0 -1"},
-		{0, "SRANDMEMBER set 5"}, {1, "SRANDMEMBER set -5000"}, {1, "BITCOUNT string"}, {1, "LCS small k"}, {0, "STRLEN string"},
+		{0, "SRANDMEMBER set 5"}, {1, "SRANDMEMBER set -5000"}, {1, "BITCOUNT string"}, {0, "STRLEN string"},
+		{0, "LCS text k"}, {1, "LCS text other"}, {1, "HMGET small" + strings.Repeat(" f", shortWalk)},
 	} {
 		before := store.walks
 		c.do(strings.Fields(tc.line)...)
 		if got := store.walks - before; got != tc.walks {
-			t.Errorf("%s walked %d times, want %d", tc.line, got, tc.walks)
+			t.Errorf("%.40s walked %d times, want %d", tc.line, got, tc.walks)
 		}
 	}
 	// A transaction that reads is at one instant as a whole, and counts what it
@@ -121,7 +123,7 @@ func TestLongReadsWalk(t *testing.T) {
 		{0, 3, 3, []string{"HGETALL small", "LRANGE list 0 9", "STRLEN string"}},
 		{1, 1, 2, []string{"GET none", "LRANGE list 0 -1"}},
 		{1, 2, 2, []string{"LRANGE list 0 600", "LRANGE list 0 600"}},
-		{1, 0, 2, []string{"LCS none k"}},
+		{1, 2, 2, []string{"LCS text other"}},
 		{0, 0, 0, []string{"PING"}},
 	} {
 		before, stats := store.walks, srv.Stats()

@@ -427,7 +427,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 			continue
 		}
 		tx.Forget()
-		if it.entry.spec.Is(command.Heavy) || !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
+		if !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
 			return nil
 		}
 		r.s.countLookups(tx, it, found)
@@ -505,6 +505,9 @@ func lookups(tx *keyspace.Tx, it *item) keyspace.Tally {
 
 // call runs a command on a read-only window.
 func (s *session) call(tx *keyspace.Tx, e *entry, args [][]byte) command.Reply {
+	if len(args) > fewArgs {
+		tx.Work(len(args)) // they may all be about one row
+	}
 	c := &s.reads
 	*c = command.Call{Tx: tx, Now: tx.Now(), Rand: s.rng()}
 	reply, err := e.spec.Run(c, args)
@@ -514,6 +517,9 @@ func (s *session) call(tx *keyspace.Tx, e *entry, args [][]byte) command.Reply {
 	}
 	return reply
 }
+
+// fewArgs is how many arguments are no work to speak of.
+const fewArgs = 64
 
 // shortWalk is how many rows a read may look at while it holds up writers, and
 // the other connections of an event loop.

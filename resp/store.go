@@ -38,7 +38,7 @@ type Store interface {
 	// View runs fn on the state at one instant. It holds up writers: fn must
 	// be short.
 	View(fn func(tx *keyspace.Tx) error) error
-	// Walk runs fn on the state at one instant and holds up nobody.
+	// Walk runs fn on the state at one instant and holds up no writer. fn must wait for nothing.
 	Walk(fn func(tx *keyspace.Tx) error) error
 	// Watch calls fn after each change with the keys that got entries, or nil
 	// if any may have. fn must not block.

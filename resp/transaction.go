@@ -348,7 +348,7 @@ func (s *session) execReads(tx *transaction) error {
 	s.remember(tx.queue)
 	done := false
 	var err error
-	if maybeShort(tx.queue) {
+	if len(tx.queue) <= viewReads {
 		err = s.server.store.View(func(view *keyspace.Tx) (err error) {
 			var found []keyspace.Tally
 			if done = view.Within(shortWalk, func() { found, err = s.readTogether(view, tx) }); done {
@@ -408,17 +408,6 @@ func (s *session) countTogether(view *keyspace.Tx, tx *transaction, found []keys
 			s.countLookups(view, it, found[i])
 		}
 	}
-}
-
-// maybeShort says whether the commands may hold up writers together, unless they
-// turn out to look at much.
-func maybeShort(queue []item) bool {
-	for i := range queue {
-		if queue[i].entry.spec.Is(command.Heavy) {
-			return false
-		}
-	}
-	return len(queue) <= viewReads
 }
 
 // needsTx says whether any of the commands runs in the Store.

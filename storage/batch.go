@@ -66,7 +66,7 @@ func (b *Batch) Get(key []byte) (value []byte, ok bool) {
 func (db *DB) written(key []byte) []byte {
 	value, ok := db.recent.get(key)
 	if !ok {
-		value, _ = db.base.rows.Get(key, waitFirst)
+		value, _ = db.base.rows.Get(key, patience{})
 	}
 	return value
 }
@@ -75,7 +75,7 @@ func (db *DB) written(key []byte) []byte {
 func (b *Batch) Cold() bool { return b.db.base.rows.tree.cold() }
 
 // Load implements Loader.
-func (b *Batch) Load(keys [][]byte) { b.db.base.load(keys, b.db.aboveFile, waitFirst) }
+func (b *Batch) Load(keys [][]byte) { b.db.base.load(keys, b.db.aboveFile, patience{}) }
 
 // Ascend implements Reader. What it hands to fn lives on.
 func (b *Batch) Ascend(from, to []byte, fn func(key, value []byte) bool) {

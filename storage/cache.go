@@ -30,14 +30,12 @@ type pager interface {
 	await(mapped []byte, s span)
 }
 
-// patience is what a reader does about pages that are on the disk only.
-type patience uint8
-
-const (
-	waitFirst  patience = iota // others wait for him: he holds the table's lock, or its file
-	waitInTurn                 // as one of at most mostWaiting
-	waitNever                  // he gives up
-)
+// patience is what a reader does about pages that are on the disk only. With the zero value
+// he waits before all others, who wait for him: he holds the table's lock, or its file.
+type patience struct {
+	none bool  // he gives up
+	turn *turn // he leaves it, and waits as one of at most mostWaiting
+}
 
 const (
 	// mostWaiting is how many readers wait for the disk at a time: the log's
@@ -55,7 +53,7 @@ const (
 type pageCache struct {
 	system  pager
 	waiting chan struct{} // capacity mostWaiting
-	turn    sync.Mutex    // of these
+	inside  sync.Mutex    // held by the one of these who is in the system
 	warmth  atomic.Int32  // scouts in a row who have found all
 	seen    [seenPages]atomic.Uint64
 	waits   *diskWaits
@@ -90,11 +88,12 @@ func (c *pageCache) see(page uint64) { c.seen[page%seenPages].Store(page) }
 // load brings parts of the file into memory, all at the same time.
 //
 // Who waits in a call of the system keeps his processor until the runtime notices, a tenth
-// of a millisecond later: fifty readers kept both of two so all the time. So those who wait in
-// turn let others run first, and then one of them at a time goes into the system, while the
+// of a millisecond later: fifty readers kept both of two so all the time. So long readers
+// let others run first, and then one of them at a time goes into the system, while the
 // pages of all are on their way. Who waits for much, and so for long, keeps nobody out.
 func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
-	if p == waitInTurn {
+	if p.turn != nil {
+		p.turn.leave()
 		c.waiting <- struct{}{}
 		defer func() { <-c.waiting }()
 	}
@@ -106,10 +105,10 @@ func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
 	}
 	c.waits.times.Add(1)
 	c.waits.bytes.Add(uint64(size))
-	if p == waitInTurn && size <= mostAhead {
+	if p.turn != nil && size <= mostAhead {
 		runtime.Gosched()
-		c.turn.Lock()
-		defer c.turn.Unlock()
+		c.inside.Lock()
+		defer c.inside.Unlock()
 	}
 	for _, s := range lacking {
 		c.system.await(mapped, s)

@@ -451,3 +451,16 @@ func TestRowsThatTheSystemHasForgottenComeBack(t *testing.T) {
 		}
 	})
 }
+
+func TestWhoWaitsForTheDiskLeavesHisTurn(t *testing.T) {
+	c := newColdTable(t, evenRows(1000, 100))
+	c.forget()
+	c.walk(t, func(s *Snapshot) {
+		s.Work(longRead)
+		held := len(c.turns.taken)
+		s.Load([][]byte{[]byte(numbered(500))})
+		if left := len(c.turns.taken); held != 1 || left != 0 {
+			t.Errorf("turns taken: %d before the disk was waited for, %d after", held, left)
+		}
+	})
+}

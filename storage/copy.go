@@ -54,7 +54,7 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 	var next []byte
 	rows := 0
 	err = c.update(func(into *rowWriter) error {
-		from := b.rows.Cursor(waitFirst)
+		from := b.rows.Cursor(patience{})
 		k, v := from.Seek(c.next)
 		for ; k != nil; k, v = from.Next() {
 			if rows >= most.rows || size >= most.bytes {

@@ -134,7 +134,7 @@ func (l *lookout) leave(key []byte) bool {
 }
 
 func (l *lookout) goOn(key []byte) bool {
-	if l.patience != waitNever {
+	if !l.patience.none {
 		l.ahead = min(max(2*l.ahead, 2*l.tree.pageSize), mostAhead)
 	}
 	if l.way == upward {

@@ -99,6 +99,8 @@ type Options struct {
 	// leastGap is how many deleted rows next to each other are remembered as a
 	// gap. Tests make it small.
 	leastGap int
+	// longReaders is how many have their turn at a time. Tests say one on any machine.
+	longReaders int
 	// light leaves it to the system when to write the data file to disk, and
 	// lets it grow a little at a time. Tests use it that make many tables and
 	// end no machine.
@@ -118,6 +120,7 @@ func (o Options) withDefaults() Options {
 	o.leastRun = orDefault(o.leastRun, leastRun)
 	o.manyRows = orDefault(o.manyRows, manyRows)
 	o.leastGap = orDefault(o.leastGap, leastGap)
+	o.longReaders = orDefault(o.longReaders, longReaders())
 	o.OverlayBudget = orDefault(o.OverlayBudget, 64<<20)
 	o.OverlayHard = orDefault(o.OverlayHard, 2*o.OverlayBudget)
 	o.CompactRate = orDefault(o.CompactRate, 32<<20)
@@ -209,6 +212,7 @@ type DB struct {
 	garbageLeft  atomic.Bool
 	lastWrite    atomic.Int64 // ns
 	waits        diskWaits
+	turns        turns // of long readers
 
 	// ctx ends with the DB, and the outgoing streams with it.
 	ctx    context.Context
@@ -234,6 +238,7 @@ type saved struct {
 func Open(dir string, opt Options) (*DB, error) {
 	db := &DB{popular: new(popular), dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
 	db.batch.db = db
+	db.turns.taken = make(chan struct{}, db.opt.longReaders)
 	if db.opt.Disk == nil {
 		db.opt.Disk = func() Disk { return Disk{} }
 	}
@@ -466,6 +471,7 @@ type Stats struct {
 	CompactedBytes   int64         // that they gave back to the file system
 	DiskWaits        uint64        // for pages that were not in memory, since the start; of a warm table not all are noticed
 	DiskBytes        uint64        // that were waited for
+	ReadersWaited    time.Duration // long ones for their turns, all together, since the start
 }
 
 // Stats gives the figures of now.
@@ -487,6 +493,7 @@ func (db *DB) Stats() Stats {
 		CompactedBytes:   db.compacted.Load(),
 		DiskWaits:        db.waits.times.Load(),
 		DiskBytes:        db.waits.bytes.Load(),
+		ReadersWaited:    time.Duration(db.turns.waited.Load()),
 	}
 	if db.frozen != nil {
 		s.OverlayRows += db.frozen.rows

@@ -248,7 +248,7 @@ func (o *offlineFile) checkRows(r *CheckReport, progress func(int64)) error {
 // Get implements Reader.
 func (o *offlineFile) Get(key []byte) ([]byte, bool) {
 	v := o.view()
-	return v.get(key)
+	return v.get(key, patience{})
 }
 
 // Ascend implements Reader.

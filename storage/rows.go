@@ -141,11 +141,11 @@ func (w *rowWriter) expect(rows []row) (n int) {
 		keys[i] = rows[i].key
 	}
 	if !w.tree.cold() {
-		if w.tree.bring(errand{kind: toLeaves, keys: keys[:1]}, waitFirst); !w.tree.cold() {
+		if w.tree.bring(errand{kind: toLeaves, keys: keys[:1]}, patience{}); !w.tree.cold() {
 			return len(rows)
 		}
 	}
-	r, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, waitFirst)
+	r, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, patience{})
 	w.brought += r.passed
 	n, _ = slices.BinarySearchFunc(keys[:len(rows)], r.edge, bytes.Compare)
 	return n + 1

@@ -100,7 +100,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 		if len(s.lacking) == 0 {
 			return s.report, true
 		}
-		if p == waitNever {
+		if p.none {
 			return r, false
 		}
 		t.cache.load(t.mapped, s.lacking, p)

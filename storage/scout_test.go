@@ -36,7 +36,7 @@ func FuzzScout(f *testing.F) {
 		mapped := slices.Clip(append(make([]byte, 2*pageSize), pages...))
 		tr := tree{mapped, pageSize, 2, newPageCache(everything{int64(but)}, new(diskWaits))}
 		for kind := toRow; kind <= downward; kind++ {
-			if _, done := tr.bring(errand{kind, [][]byte{key, behind(key)}, key, mostAhead}, waitFirst); !done {
+			if _, done := tr.bring(errand{kind, [][]byte{key, behind(key)}, key, mostAhead}, patience{}); !done {
 				t.Error("who waits has given up")
 			}
 		}

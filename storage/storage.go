@@ -69,6 +69,13 @@ type Loader interface {
 	Load(keys [][]byte)
 }
 
+// Worker is a Reader that minds how long it is used for.
+type Worker interface {
+	// Work is told that its user is about to do, without any row, as much as passing so many.
+	// It may keep him waiting, or end him as a read would.
+	Work(rows int)
+}
+
 // Counter is a Reader that may know how many rows lie in a range without passing
 // all of them. ok is false if it does not: then a Walk after that which asks the
 // same will, and passes all rows once, and later whoever reads in a View.

@@ -3,7 +3,6 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"sync/atomic"
 	"time"
 )
 
@@ -27,11 +26,11 @@ func (v *view) inMemory(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-func (v *view) get(key []byte) (value []byte, ok bool) {
+func (v *view) get(key []byte, p patience) (value []byte, ok bool) {
 	if value, ok := v.inMemory(key); ok {
 		return value, value != nil
 	}
-	value, _ = v.base.rows.Get(key, waitInTurn)
+	value, _ = v.base.rows.Get(key, p)
 	return value, value != nil
 }
 
@@ -152,13 +151,13 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 type live DB
 
 func (l *live) Get(key []byte) ([]byte, bool) {
-	value, _ := l.find(key, waitFirst)
+	value, _ := l.find(key, patience{})
 	return value, value != nil
 }
 
 // GetSoon implements Hurried.
 func (l *live) GetSoon(key []byte) (value []byte, ok, done bool) {
-	value, done = l.find(key, waitNever)
+	value, done = l.find(key, patience{none: true})
 	return value, value != nil, done
 }
 
@@ -187,12 +186,12 @@ const mostPassed = 4096
 
 // AscendSoon implements Hurried.
 func (l *live) AscendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool) {
-	return l.ready(from, to) && l.view.ascend(from, to, walk{most: mostPassed, patience: waitNever}, fn)
+	return l.ready(from, to) && l.view.ascend(from, to, walk{most: mostPassed, patience: patience{none: true}}, fn)
 }
 
 // DescendSoon implements Hurried.
 func (l *live) DescendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool) {
-	return l.ready(from, to) && l.view.descend(from, to, walk{most: mostPassed, patience: waitNever}, fn)
+	return l.ready(from, to) && l.view.descend(from, to, walk{most: mostPassed, patience: patience{none: true}}, fn)
 }
 
 // ready says whether the rows of a range are in order. If not, the next Walk sees to
@@ -239,18 +238,21 @@ var (
 	ErrClosed = errors.New("the table is closed")
 	// ErrExpired: a Snapshot was used for longer than Options.ReaderLifetime.
 	// Whatever was read from it may be incomplete.
-	ErrExpired = errors.New("a long read exceeded its time")
+	ErrExpired = errors.New("a long read exceeded its time: read less at once, as SCAN and its kin do, or when fewer others read much")
 )
 
 // Snapshot is the table at one instant, for long reads: it does not keep
 // writers waiting, but it keeps pages of the data file from being used again
 // and so has a limited lifetime. After that it reads nothing and Err says so.
+// It is for one goroutine at a time.
 type Snapshot struct {
 	view
 	db       *DB
 	deadline time.Time
-	expired  atomic.Bool
+	expired  bool
 	closed   bool
+	turn     turn      // needed in a Walk
+	passed   int       // rows since the time was asked for
 	counts   *counts   // of the table that this was taken of
 	counting *counting // a range that this one is to count; nil: none
 	counted  *counted  // it has; nil: none
@@ -262,7 +264,7 @@ func (db *DB) Snapshot() (*Snapshot, error) { return db.snapshot(false) }
 // snapshot is Snapshot. One that counts is to count the range that somebody has
 // asked for in vain, if there is one.
 func (db *DB) snapshot(counts bool) (*Snapshot, error) {
-	s := &Snapshot{db: db, deadline: time.Now().Add(db.opt.ReaderLifetime)}
+	s := &Snapshot{db: db, passed: rowsUntimed, deadline: time.Now().Add(db.opt.ReaderLifetime)}
 	if db.shareCopy(s, counts) {
 		return s, nil
 	}
@@ -300,21 +302,24 @@ func (db *DB) fill(s *Snapshot, counts bool) {
 	}
 }
 
-// Walk calls fn with a Snapshot and closes it. It fails with ErrExpired if fn
-// took longer than Options.ReaderLifetime, whatever fn returned. It does before
-// what those in a hurry found to take too long.
-func (db *DB) Walk(fn func(Reader, State) error) error {
+// Walk calls fn with a Snapshot and closes it. If fn reads much it takes turns with
+// others who do (turns.go), so it must not wait for anything, nor Walk again. After
+// Options.ReaderLifetime it is ended by a panic wherever it reads, and Walk fails with
+// ErrExpired. Walk does before what those in a hurry found to take too long.
+func (db *DB) Walk(fn func(Reader, State) error) (err error) {
 	db.tidy()
 	s, err := db.snapshot(true)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	err = fn(s, s.state)
-	if expired := s.Err(); expired != nil {
-		return expired
-	}
-	return err
+	s.turn.of = &db.turns
+	defer func() {
+		if s.expired { // else a panic is somebody else's
+			_, err = recover(), ErrExpired
+		}
+	}()
+	return fn(s, s.state)
 }
 
 // State gives the state that belongs to the rows.
@@ -322,7 +327,7 @@ func (s *Snapshot) State() State { return s.state }
 
 // Err is ErrExpired if a read was refused.
 func (s *Snapshot) Err() error {
-	if s.expired.Load() {
+	if s.expired {
 		return ErrExpired
 	}
 	return nil
@@ -332,30 +337,44 @@ func (s *Snapshot) Err() error {
 func (s *Snapshot) Close() {
 	if !s.closed {
 		s.closed = true
+		s.turn.leave()
 		s.endCounting(nil)
 		s.base.release()
 	}
 }
 
-func (s *Snapshot) alive() bool {
-	if s.expired.Load() {
-		return false
+// rowsUntimed is after how many rows a Snapshot asks for the time again.
+const rowsUntimed = 64
+
+// goesOn is told of rows before the reader has them, and says whether he may.
+func (s *Snapshot) goesOn(rows int) bool {
+	if s.passed += rows; s.passed >= rowsUntimed && !s.expired {
+		now := time.Now()
+		s.expired = now.After(s.deadline) || !s.turn.work(s.passed, now, s.deadline)
+		s.passed = 0
 	}
-	if time.Now().After(s.deadline) {
-		s.expired.Store(true)
-		return false
+	if s.expired && s.turn.of != nil {
+		panic(ErrExpired) // who looks for a row that must be there would never end
 	}
-	return true
+	return !s.expired
 }
+
+// Work implements Worker.
+func (s *Snapshot) Work(rows int) { s.goesOn(rows) }
+
+func (s *Snapshot) patience() patience { return patience{turn: &s.turn} }
+
+// searchRows is how many rows are passed in the time that it takes to find one.
+const searchRows = 4
 
 // Get implements Reader.
 func (s *Snapshot) Get(key []byte) ([]byte, bool) {
-	if !s.alive() {
-		return nil, false
-	}
-	value, ok := s.view.get(key)
+	value, ok := s.view.get(key, s.patience())
 	if shelf := s.active.shelves[key[0]]; shelf != nil && !shelf.ready() {
 		s.db.disordered.Store(int32(key[0]) + 1) // it was a long search
+	}
+	if !s.goesOn(searchRows + len(value)/RowBytes) {
+		return nil, false
 	}
 	return value, ok
 }
@@ -365,8 +384,8 @@ func (s *Snapshot) Cold() bool { return s.base.rows.tree.cold() }
 
 // Load implements Loader.
 func (s *Snapshot) Load(keys [][]byte) {
-	if s.alive() {
-		s.base.load(keys, s.inMemory, waitInTurn)
+	if s.goesOn(len(keys)) {
+		s.base.load(keys, s.inMemory, s.patience())
 	}
 }
 
@@ -375,22 +394,18 @@ func (s *Snapshot) Room(slot int) Room { return s.state.Rooms[slot] }
 
 // Ascend implements Reader.
 func (s *Snapshot) Ascend(from, to []byte, fn func(key, value []byte) bool) {
-	s.view.ascend(from, to, walk{patience: waitInTurn}, s.whileAlive(fn))
+	if s.goesOn(searchRows) {
+		s.view.ascend(from, to, walk{patience: s.patience()}, s.whileAlive(fn))
+	}
 }
 
 // Descend implements Reader.
 func (s *Snapshot) Descend(from, to []byte, fn func(key, value []byte) bool) {
-	s.view.descend(from, to, walk{patience: waitInTurn}, s.whileAlive(fn))
+	if s.goesOn(searchRows) {
+		s.view.descend(from, to, walk{patience: s.patience()}, s.whileAlive(fn))
+	}
 }
 
-// whileAlive asks for the time every few rows.
 func (s *Snapshot) whileAlive(fn func(key, value []byte) bool) func(key, value []byte) bool {
-	n := 0
-	return func(key, value []byte) bool {
-		if n%64 == 0 && !s.alive() {
-			return false
-		}
-		n++
-		return fn(key, value)
-	}
+	return func(key, value []byte) bool { return s.goesOn(1+len(value)/RowBytes) && fn(key, value) }
 }

@@ -25,10 +25,10 @@ import (
 const untilMemoryIsBack = 20 * time.Second
 
 // TestStallFigures measures how long a write takes on three nodes while
-// checkpoints are written, while the table is compacted and while a new node
-// receives a snapshot, beside how long it takes when nothing of that goes on.
-// PARLOR_STALLS is how many seconds of checkpoints. It judges nothing: the
-// figures go into docs/benchmarks.md. See make stalls.
+// checkpoints are written, while a crowd reads much, while the table is compacted
+// and while a new node receives a snapshot, beside how long it takes when nothing of
+// that goes on. PARLOR_STALLS is how many seconds of checkpoints. It judges nothing:
+// the figures go into docs/benchmarks.md. See make stalls.
 func TestStallFigures(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_STALLS"))
 	if err != nil {
@@ -50,6 +50,10 @@ func TestStallFigures(t *testing.T) {
 	case <-t.Context().Done():
 		t.Fatal("interrupted")
 	}
+
+	phases.set("long reads")
+	readMuch(t, leader.resp)
+	phases.set("")
 
 	removeLarge(t, client, large)
 	phases.until(t, func(now string) bool { return now == "compaction" })
@@ -74,6 +78,26 @@ func TestStallFigures(t *testing.T) {
 	phases.until(t, func(now string) bool { return now == "quiet" })
 	samples := w.stop()
 	phases.report(t, samples)
+}
+
+// readMuch has fifty clients look through all keys, twice each.
+func readMuch(t *testing.T, addr string) {
+	const crowd = 50
+	client := redis.NewClient(&redis.Options{Addr: addr, PoolSize: crowd, ReadTimeout: time.Minute})
+	defer func() { _ = client.Close() }()
+	begun := time.Now()
+	var readers sync.WaitGroup
+	for range crowd {
+		readers.Go(func() {
+			for range 2 {
+				if err := client.Keys(t.Context(), "*nothing").Err(); err != nil {
+					t.Errorf("reading all keys: %v", err)
+				}
+			}
+		})
+	}
+	readers.Wait()
+	t.Logf("%d long reads took %.1f s", 2*crowd, time.Since(begun).Seconds())
 }
 
 // awaitFormerGone waits until a node has given up the file that it has compacted.
@@ -360,7 +384,7 @@ func (p *phases) report(t *testing.T, samples []sample) {
 		took[what] = append(took[what], s.ended.Sub(s.begun))
 	}
 	var quiet time.Duration
-	for _, what := range []string{"quiet", "checkpoint", "compaction", "snapshot"} {
+	for _, what := range []string{"quiet", "checkpoint", "long reads", "compaction", "snapshot"} {
 		all := took[what]
 		if len(all) == 0 {
 			t.Logf("%-11s nothing was written", what)

@@ -10,19 +10,13 @@ type limited struct {
 	left    int             // rows
 }
 
-// rowBytes is how many bytes of values count as a row.
-const rowBytes = 1024
-
 type tooMuch struct{}
 
-func (l *limited) look(value []byte) {
-	l.left--
-	l.work(int64(len(value)))
-}
+func (l *limited) look(value []byte) { l.Work(1 + len(value)/storage.RowBytes) }
 
-// work counts bytes that are to be worked on.
-func (l *limited) work(bytes int64) {
-	if l.left -= int(bytes / rowBytes); l.left < 0 {
+// Work implements storage.Worker.
+func (l *limited) Work(rows int) {
+	if l.left -= rows; l.left < 0 {
 		l.end()
 	}
 }
@@ -78,6 +72,15 @@ func (l *limited) looking(fn func(key, value []byte) bool) func(key, value []byt
 	return func(key, value []byte) bool {
 		l.look(value)
 		return fn(key, value)
+	}
+}
+
+// Work is for commands that work long on few rows: they call it before they do as much as it is
+// to pass so many, some 100 ns each. It counts for Within, and a long reader may wait for his
+// turn. It has no effect on a write.
+func (t *Tx) Work(rows int) {
+	if w, ok := t.rows.(storage.Worker); ok {
+		w.Work(rows)
 	}
 }
 

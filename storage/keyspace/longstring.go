@@ -3,6 +3,8 @@ package keyspace
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/parlorchat/parlor/storage"
 )
 
 // A string is one row, whatever it holds, as long as it is only set and read. A
@@ -48,9 +50,7 @@ func (t *Tx) part(o *object, at, n int64) []byte {
 	if !o.apart {
 		return o.body[at : at+n : at+n]
 	}
-	if l, ok := t.rows.(*limited); ok {
-		l.work(n) // of which there may be few rows
-	}
+	t.Work(int(n / storage.RowBytes)) // of which there may be few rows
 	out := make([]byte, n)
 	if n == 0 {
 		return out

@@ -162,7 +162,7 @@ func hscan(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	var items command.Pack
 	next, err := c.HScan(args[1], cursor, o.count, func(f, v []byte) {
-		if !o.match(f) {
+		if !o.match(c, f) {
 			return
 		}
 		items.Bulk(f)
@@ -186,7 +186,7 @@ func hrandfield(c *command.Call, args [][]byte) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
-	items, err := sample(n, size, sampler{
+	items, err := sample(c, n, size, sampler{
 		one: func() ([]byte, []byte, error) {
 			f, v, _, err := c.HRandom(args[1], random(c))
 			if !with {

@@ -348,6 +348,7 @@ func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
 		if len(args) == 2 && h[15]&0x80 == 0 {
 			return command.Int(int64(binary.LittleEndian.Uint64(h[8:]))), nil
 		}
+		c.Work(len(h) / stepsOfARow)
 		if err := h.raiseTo(&all); err != nil {
 			return command.Reply{}, err
 		}

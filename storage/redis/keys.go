@@ -231,7 +231,7 @@ func randomkey(c *command.Call, _ [][]byte) (command.Reply, error) {
 func keysMatching(c *command.Call, args [][]byte) (command.Reply, error) {
 	var out command.Pack
 	c.EachKey(nil, func(key []byte, _ keyspace.Type) bool {
-		if listed(key, args[1]) && glob(key, args[1]) {
+		if listed(key, args[1]) && matches(c, key, args[1]) {
 			out.Bulk(key)
 		}
 		return !out.Full()
@@ -288,7 +288,9 @@ func parseScan(args [][]byte, also int) (o scanOptions, err error) {
 	return o, nil
 }
 
-func (o *scanOptions) match(s []byte) bool { return o.pattern == nil || glob(s, o.pattern) }
+func (o *scanOptions) match(c *command.Call, s []byte) bool {
+	return o.pattern == nil || matches(c, s, o.pattern)
+}
 
 func scanReply(next uint64, items *command.Pack, err error) (command.Reply, error) {
 	found, err := items.Array(err)
@@ -306,7 +308,7 @@ func scan(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	var items command.Pack
 	next := c.Scan(cursor, o.count, func(key []byte, t keyspace.Type) {
-		if listed(key, o.pattern) && (o.typeName == "" || o.typeName == t.String()) && o.match(key) {
+		if listed(key, o.pattern) && (o.typeName == "" || o.typeName == t.String()) && o.match(c, key) {
 			items.Bulk(key)
 		}
 	})

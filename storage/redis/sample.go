@@ -14,12 +14,12 @@ type sampler struct {
 
 // sample chooses n different items, or all, in their order, if there are no
 // more; if n is negative, -n items that need not be different.
-func sample(n, size int64, s sampler) ([]item, error) {
+func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	if size == 0 || n == 0 {
 		return nil, nil
 	}
 	if n < 0 {
-		return sampleAgain(-n, s)
+		return sampleAgain(c, -n, s)
 	}
 	if n*3 < size && n <= size {
 		return sampleSome(n, s)
@@ -39,12 +39,14 @@ func sample(n, size int64, s sampler) ([]item, error) {
 	return items[:min(n, int64(len(items)))], nil
 }
 
-func sampleAgain(n int64, s sampler) ([]item, error) {
+func sampleAgain(c *command.Call, n int64, s sampler) ([]item, error) {
 	if n > maxAgain {
 		return nil, errTooRandom
 	}
+	c.Work(int(n)) // before the memory is taken
 	items, bytes := make([]item, 0, n), 0
 	for range n {
+		c.Work(1) // a small collection has no rows of its own
 		a, b, err := s.one()
 		if err != nil {
 			return nil, err

@@ -130,7 +130,7 @@ func sampleSet(c *command.Call, key []byte, n int64) ([]item, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sample(n, size, sampler{
+	return sample(c, n, size, sampler{
 		one: func() ([]byte, []byte, error) {
 			m, _, err := c.SRandom(key, random(c))
 			return m, nil, err
@@ -168,7 +168,7 @@ func sscan(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	var items command.Pack
 	next, err := c.SScan(args[1], cursor, o.count, func(m []byte) {
-		if o.match(m) {
+		if o.match(c, m) {
 			items.Bulk(m)
 		}
 	})

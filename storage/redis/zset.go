@@ -240,7 +240,7 @@ func zscan(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	var items command.Pack
 	next, err := c.ZScan(args[1], cursor, o.count, func(m []byte, score float64) {
-		if o.match(m) {
+		if o.match(c, m) {
 			items.Bulk(m)
 			items.Bulk(format(score))
 		}
@@ -262,7 +262,7 @@ func zrandmember(c *command.Call, args [][]byte) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
-	items, err := sample(n, size, sampler{
+	items, err := sample(c, n, size, sampler{
 		one: func() ([]byte, []byte, error) {
 			m, score, _, err := c.ZRandom(key, random(c))
 			return m, formatScore(score), err

@@ -1,0 +1,141 @@
+package storage
+
+import (
+	"errors"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// longRead is how many rows a table has whose readers need turns.
+const longRead = 4 * freeRows
+
+// tableForTurns has one reader read at a time.
+func tableForTurns(t *testing.T) *DB {
+	db := tempDB(t, Options{longReaders: 1, light: true})
+	b := db.Begin()
+	for i := range longRead {
+		b.Set([]byte{'k', byte(i >> 8), byte(i)}, []byte("v"))
+	}
+	b.Set([]byte("large"), make([]byte, longRead*RowBytes))
+	b.Commit(State{Index: 1})
+	return db
+}
+
+func TestLongReadersReadOneAtATime(t *testing.T) {
+	t.Parallel()
+	db := tableForTurns(t)
+	var reading, met atomic.Int32
+	var readers sync.WaitGroup
+	for range 8 {
+		readers.Go(func() {
+			rows := 0
+			err := db.Walk(func(r Reader, _ State) error {
+				r.Ascend(nil, []byte("l"), func(_, _ []byte) bool {
+					if rows++; rows > 2*freeRows && rows%16 == 0 {
+						if reading.Add(1) > 1 {
+							met.Add(1)
+						}
+						runtime.Gosched()
+						reading.Add(-1)
+					}
+					return true
+				})
+				return nil
+			})
+			if err != nil || rows != longRead {
+				t.Errorf("%d rows were read: %v", rows, err)
+			}
+		})
+	}
+	readers.Wait()
+	if met.Load() > 0 || len(db.turns.taken) > 0 {
+		t.Errorf("readers have met %d times, and left %d turns taken", met.Load(), len(db.turns.taken))
+	}
+}
+
+func TestWhoReadsForEverLetsOthersHaveTheirTurn(t *testing.T) {
+	t.Parallel()
+	db := tableForTurns(t)
+	var enough atomic.Bool
+	begun, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		ended <- db.Walk(func(r Reader, _ State) error {
+			r.(Worker).Work(longRead)
+			close(begun)
+			for !enough.Load() {
+				r.Get([]byte("k"))
+			}
+			return nil
+		})
+	}()
+	<-begun
+	err := db.Walk(func(r Reader, _ State) error { r.(Worker).Work(longRead); return nil })
+	enough.Store(true)
+	if err = errors.Join(err, <-ended); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The turn does not come here, so who waits for it fails.
+func TestWhoWaitsForHisTurn(t *testing.T) {
+	t.Parallel()
+	db := tableForTurns(t)
+	db.turns.taken <- struct{}{}
+	rows := func(n int) func(_, _ []byte) bool {
+		return func(_, _ []byte) bool { n--; return n > 0 }
+	}
+	for _, tc := range []struct {
+		name  string
+		read  func(s *Snapshot)
+		waits bool
+	}{
+		{"a row", func(s *Snapshot) { s.Get([]byte("k")) }, false},
+		{"a page of a list", func(s *Snapshot) { s.Ascend(nil, nil, rows(1000)) }, false},
+		{"a long walk", func(s *Snapshot) { s.Ascend(nil, nil, rows(longRead)) }, true},
+		{"a long walk back", func(s *Snapshot) { s.Descend(nil, []byte("l"), rows(longRead)) }, true},
+		{"a large value", func(s *Snapshot) { s.Get([]byte("large")) }, true},
+		{"work without rows", func(s *Snapshot) { s.Work(longRead) }, true},
+		{"a search that never ends", func(s *Snapshot) {
+			for {
+				s.Get([]byte("nothing"))
+			}
+		}, true},
+		{"walks that never find anything", func(s *Snapshot) {
+			for {
+				s.Ascend([]byte("z"), nil, rows(1))
+			}
+		}, true},
+	} {
+		err := db.Walk(func(r Reader, _ State) error {
+			s := r.(*Snapshot)
+			if tc.waits {
+				s.deadline = time.Now().Add(20 * time.Millisecond)
+			}
+			tc.read(s)
+			return nil
+		})
+		if errors.Is(err, ErrExpired) != tc.waits {
+			t.Errorf("%s: %v", tc.name, err)
+		}
+	}
+	if db.Stats().ReadersWaited == 0 {
+		t.Error("the waiting is not counted")
+	}
+}
+
+func TestAReaderWhoPanicsLeavesHisTurn(t *testing.T) {
+	t.Parallel()
+	db := tableForTurns(t)
+	defer func() {
+		if p := recover(); p != "his own" || len(db.turns.taken) > 0 {
+			t.Errorf("panic %v, %d turns taken", p, len(db.turns.taken))
+		}
+	}()
+	_ = db.Walk(func(r Reader, _ State) error {
+		r.(Worker).Work(longRead)
+		panic("his own")
+	})
+}

@@ -22,7 +22,7 @@ func (n *Node) checkpointing(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if n.checkpointDue() {
+		if n.checkpointDue() && !n.db.Stats().Checkpointing { // after a kill the table finishes one by itself
 			n.tuneLog() // what came since may be larger: it is cut now
 			n.checkpoint()
 		}

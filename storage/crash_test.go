@@ -327,6 +327,25 @@ func unfinished(t *testing.T) string {
 	return steps[len(steps)/2].dir
 }
 
+func TestTheRestOfACheckpointCountsAsOne(t *testing.T) {
+	goOn := make(chan struct{})
+	db, err := Open(unfinished(t), Options{Crash: func(point string) {
+		if strings.HasPrefix(point, "checkpoint") {
+			<-goOn
+		}
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	during := db.Stats().Checkpointing
+	close(goOn)
+	<-db.whole()
+	if after := db.Stats().Checkpointing; !during || after {
+		t.Errorf("a checkpoint is being written: %v, and afterwards: %v", during, after)
+	}
+}
+
 // Part of a checkpoint without the rest is no table. That is said, and nothing
 // is changed.
 func TestUnfinishedCheckpointWithoutItsJournal(t *testing.T) {

@@ -465,7 +465,7 @@ type Stats struct {
 	GarbageCollected uint64        // rows of deleted objects removed since the start
 	GarbageLeft      bool          // there are more of them
 	Epoch            uint64        // snapshots installed since the start
-	Checkpointing    bool          // a checkpoint is being written
+	Checkpointing    bool          // a checkpoint is being written, or the rest of one after a start
 	Compacting       bool          // the data file is being compacted
 	Compactions      uint64        // since the start
 	CompactedBytes   int64         // that they gave back to the file system
@@ -487,7 +487,7 @@ func (db *DB) Stats() Stats {
 		GarbageCollected: db.garbage.Load(),
 		GarbageLeft:      db.garbageLeft.Load(),
 		Epoch:            db.epoch,
-		Checkpointing:    db.writing.Load(),
+		Checkpointing:    db.frozen != nil,
 		Compacting:       db.compaction.Load(),
 		Compactions:      db.compactions.Load(),
 		CompactedBytes:   db.compacted.Load(),

@@ -80,24 +80,24 @@ func TestStallFigures(t *testing.T) {
 	phases.report(t, samples)
 }
 
-// readMuch has fifty clients look through all keys, twice each.
+// readMuch has fifty clients look through 50 000 keys, again and again.
 func readMuch(t *testing.T, addr string) {
-	const crowd = 50
+	const crowd, times = 50, 10
 	client := redis.NewClient(&redis.Options{Addr: addr, PoolSize: crowd, ReadTimeout: time.Minute})
 	defer func() { _ = client.Close() }()
 	begun := time.Now()
 	var readers sync.WaitGroup
 	for range crowd {
 		readers.Go(func() {
-			for range 2 {
-				if err := client.Keys(t.Context(), "*nothing").Err(); err != nil {
-					t.Errorf("reading all keys: %v", err)
+			for range times {
+				if err := client.Scan(t.Context(), 0, "*nothing", 50_000).Err(); err != nil {
+					t.Errorf("reading many keys: %v", err)
 				}
 			}
 		})
 	}
 	readers.Wait()
-	t.Logf("%d long reads took %.1f s", 2*crowd, time.Since(begun).Seconds())
+	t.Logf("%d long reads took %.1f s", times*crowd, time.Since(begun).Seconds())
 }
 
 // awaitFormerGone waits until a node has given up the file that it has compacted.

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"bytes"
+	"slices"
 	"sort"
 	"strings"
 
@@ -30,6 +32,8 @@ type entry struct {
 	refusal error
 	// secret commands carry passwords: what may be one is shown nowhere.
 	secret bool
+	// mayStore commands count as writes, and change something only with STORE or STOREDIST.
+	mayStore bool
 	// movable finds the keys where First, Last and Step cannot say it.
 	movable func(args [][]byte) [][]byte
 	// blocks says whether a call is to wait until there is an answer.
@@ -98,12 +102,13 @@ func (c *catalog) add(e *entry) {
 
 func newStoreEntry(spec *command.Spec) *entry {
 	return &entry{
-		spec:    spec,
-		lower:   strings.ToLower(spec.Name),
-		secret:  spec.Prepare != nil,
-		movable: movableKeys(spec.Name),
-		blocks:  blockingForm(spec),
-		pop:     popFormOf(spec.Name),
+		spec:     spec,
+		lower:    strings.ToLower(spec.Name),
+		secret:   spec.Prepare != nil,
+		mayStore: spec.Name == "SORT" || spec.Name == "GEORADIUS" || spec.Name == "GEORADIUSBYMEMBER",
+		movable:  movableKeys(spec.Name),
+		blocks:   blockingForm(spec),
+		pop:      popFormOf(spec.Name),
 	}
 }
 
@@ -207,4 +212,15 @@ func (e *entry) keys(args [][]byte) [][]byte {
 		return e.movable(args)
 	}
 	return e.spec.Keys(args)
+}
+
+// writes says whether a call goes through the log. One that only sorts or searches would
+// have all writes of all nodes wait, where it can be a read on one.
+func (e *entry) writes(args [][]byte) bool {
+	if !e.mayStore {
+		return e.spec.Is(command.Write)
+	}
+	return slices.ContainsFunc(args, func(a []byte) bool {
+		return bytes.EqualFold(a, []byte("STORE")) || bytes.EqualFold(a, []byte("STOREDIST"))
+	})
 }

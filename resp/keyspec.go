@@ -227,8 +227,7 @@ func variableFlags(e *entry, k *keySpec, args [][]byte) []string {
 // otherFlags are those of keys whose place only the command itself knows: the
 // destinations of SORT and GEORADIUS.
 func otherFlags(e *entry) []string {
-	switch e.spec.Name {
-	case "SORT", "GEORADIUS", "GEORADIUSBYMEMBER":
+	if e.mayStore {
 		return []string{"OW", "update"}
 	}
 	if e.spec.Is(command.Write) {

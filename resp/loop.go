@@ -184,7 +184,7 @@ func (e *entry) way(s *session, args [][]byte) way {
 		return wayBrief
 	case e.local != nil, e.subs != nil, e.refusal != nil, e.spec.Prepare != nil, e.blocks(args):
 		return wayAny
-	case e.spec.Is(command.Write):
+	case e.writes(args):
 		return wayWrite
 	}
 	return wayRead

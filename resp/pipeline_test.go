@@ -351,3 +351,33 @@ func TestPipelineIsIndependentOfCuts(t *testing.T) {
 		t.Errorf("the replies begin %.200s", want)
 	}
 }
+
+func TestWhatOnlySortsOrSearchesIsNoWrite(t *testing.T) {
+	store := newFakeStore()
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	c.do("RPUSH", "list", "2", "1")
+	c.do("GEOADD", "places", "10", "10", "here")
+	for _, tc := range []struct {
+		lines     string
+		want      string // of the last
+		proposals int
+	}{
+		{"SORT list", `["1" "2"]`, 0},
+		{"GEORADIUS places 10 10 1 km", `["here"]`, 0},
+		{"GEORADIUSBYMEMBER places here 1 km", `["here"]`, 0},
+		{"MULTI;SORT list DESC;EXEC", `[["2" "1"]]`, 0},
+		{"RPUSH list 0;SORT list", `["0" "1" "2"]`, 1},
+		{"MULTI;LPOP list;SORT list;EXEC", `["2" ["0" "1"]]`, 1},
+		{"SORT list store sorted", ":2", 1},
+		{"GEORADIUS places 10 10 1 km STORE near", ":1", 1},
+		{"GEORADIUSBYMEMBER places here 1 km StoreDist far", ":1", 1},
+	} {
+		before, got := len(store.proposals), ""
+		for line := range strings.SplitSeq(tc.lines, ";") {
+			got = c.do(strings.Fields(line)...)
+		}
+		if proposals := len(store.proposals) - before; got != tc.want || proposals != tc.proposals {
+			t.Errorf("%s: %s after %d proposals, want %s after %d", tc.lines, got, proposals, tc.want, tc.proposals)
+		}
+	}
+}

@@ -43,7 +43,7 @@ func (r *run) light(items []item) (yes bool) {
 	err := r.s.server.store.View(func(tx *keyspace.Tx) error {
 		for i := range items {
 			it := &items[i]
-			if it.entry == nil || it.entry.spec.Is(command.Write) {
+			if it.entry == nil || it.writes() {
 				continue
 			}
 			tx.Forget()
@@ -64,14 +64,14 @@ func (r *run) inTurn(items []item) {
 	for rest := items; len(rest) > 0; {
 		n, known, write := 0, false, false
 		for ; n < len(rest); n++ {
-			e := rest[n].entry
-			if e == nil {
+			it := &rest[n]
+			if it.entry == nil {
 				continue
 			}
-			if known && e.spec.Is(command.Write) != write {
+			if known && it.writes() != write {
 				break
 			}
-			known, write = true, e.spec.Is(command.Write)
+			known, write = true, it.writes()
 		}
 		if write {
 			r.propose(rest[:n])

@@ -57,6 +57,8 @@ type item struct {
 	begins  bool // it is the first command of a request
 }
 
+func (it *item) writes() bool { return it.entry.writes(it.args) }
+
 // argBytes is how long all arguments of some commands are.
 func argBytes(items []item) (n int) {
 	for i := range items {
@@ -74,7 +76,7 @@ func (r *run) add(e *entry, args [][]byte) {
 		r.s.runBlocking(e, args)
 		return
 	}
-	write := e.spec.Is(command.Write)
+	write := e.writes(args)
 	if write && e.spec.Prepare != nil {
 		prepared, err := e.spec.Prepare(args)
 		if err != nil {
@@ -193,7 +195,7 @@ func (p *proposal) add(items []item) (n int) {
 		if it.entry == nil {
 			continue
 		}
-		write := it.entry.spec.Is(command.Write)
+		write := it.writes()
 		if it.begins = n == 0 || write && written; it.begins {
 			p.requests = append(p.requests, command.Request{DB: it.db})
 			first, written, db = len(p.commands), false, it.db
@@ -237,7 +239,7 @@ func (r *run) take(items []item, results []command.Result) {
 			took = res.Took / time.Duration(max(1, len(res.Replies)))
 		}
 		it.took = took
-		it.reply, res.Replies = nextReply(res, it.entry.spec.Is(command.Write))
+		it.reply, res.Replies = nextReply(res, it.writes())
 	}
 }
 

@@ -270,7 +270,7 @@ func (s *session) execStore(tx *transaction) error {
 		if rest, _, err := withoutBlock(it.args); err == nil && it.entry.pop == nil && it.entry.blocks(it.args) {
 			it.args = rest // nothing waits inside a transaction
 		}
-		write = write || it.entry.spec.Is(command.Write)
+		write = write || it.writes()
 	}
 	if write {
 		return s.execWrites(tx)

@@ -85,7 +85,7 @@ func (r *run) try(w *keyspace.Tx, items []item) (n int) {
 		it.reply = r.s.call(w, it.entry, it.args)
 		ended := r.s.server.stopwatch()
 		it.took, began = ended-began, ended
-		if it.entry.spec.Is(command.Write) {
+		if it.writes() {
 			n++
 		}
 	}

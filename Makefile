@@ -28,6 +28,9 @@ check: ## gofmt, vet, module checksums, staticcheck; that the fault battery fits
 race: ## the packages with goroutines of their own, under the race detector
 	CGO_ENABLED=1 go test -race -timeout 20m $(RACED)
 
+shaken: ## all tests, TIMES=1, on a machine that stands still now and then: finds those that fail only sometimes
+	go test -exec $(CURDIR)/testdata/shake.sh -count=$(or $(TIMES),1) -timeout 2h ./...
+
 web: ## bundle the widget and the console anew into web/dist
 	go run ./web/build
 
@@ -86,5 +89,5 @@ fuzz: ## each fuzz target for a minute
 	@for p in $$(go list ./...); do for f in $$(go test -list '^Fuzz' $$p | grep ^Fuzz || true); do \
 		go test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime 60s || exit 1; done; done
 
-.PHONY: help build release demo test check race web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge large-keys mixed failover
+.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge large-keys mixed failover
 .DEFAULT_GOAL := help

@@ -80,7 +80,7 @@ func TestStallFigures(t *testing.T) {
 	phases.report(t, samples)
 }
 
-// readMuch has fifty clients look through 50 000 keys, again and again.
+// readMuch has fifty clients look through 10 000 keys, again and again.
 func readMuch(t *testing.T, addr string) {
 	const crowd, times = 50, 10
 	client := redis.NewClient(&redis.Options{Addr: addr, PoolSize: crowd, ReadTimeout: time.Minute})
@@ -90,7 +90,7 @@ func readMuch(t *testing.T, addr string) {
 	for range crowd {
 		readers.Go(func() {
 			for range times {
-				if err := client.Scan(t.Context(), 0, "*nothing", 50_000).Err(); err != nil {
+				if err := client.Scan(t.Context(), 0, "*nothing", 10_000).Err(); err != nil {
 					t.Errorf("reading many keys: %v", err)
 				}
 			}

@@ -20,7 +20,7 @@ import (
 // diskOfSize is a disk that has nothing on it but a folder.
 func diskOfSize(total uint64, dir string) func(string) folder.Disk {
 	return func(string) folder.Disk {
-		used := uint64(0)
+		used := removedButOpen(dir)
 		_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return nil // files come and go
@@ -32,6 +32,21 @@ func diskOfSize(total uint64, dir string) func(string) folder.Disk {
 		})
 		return folder.Disk{Total: total, Free: total - min(used, total)}
 	}
+}
+
+// removedButOpen is what files of a folder take that have no name any more, as the data
+// file before a compaction has: a member counts on getting that back.
+func removedButOpen(dir string) (bytes uint64) {
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	seen := map[uint64]bool{}
+	for _, fd := range open {
+		var st syscall.Stat_t
+		if name, _ := os.Readlink(fd); strings.HasPrefix(name, dir) && syscall.Stat(fd, &st) == nil && st.Nlink == 0 && !seen[st.Ino] {
+			seen[st.Ino] = true
+			bytes += uint64(st.Blocks) * 512
+		}
+	}
+	return bytes
 }
 
 // A small disk fills up, and most is deleted: writes are taken again, as many as
@@ -50,19 +65,23 @@ func TestASmallDiskTakesAsMuchAgain(t *testing.T) {
 	first := 0
 	for round := range 3 {
 		n := 0
-		for ; ; n++ {
-			if _, err := try(t.Context(), m, "SET", fmt.Sprint("key", n), value); errors.Is(err, command.ErrNoSpace) {
-				break
-			} else if err != nil {
-				t.Fatal(err)
+		for {
+			_, err := try(t.Context(), m, "SET", fmt.Sprint("key", n), value)
+			if errors.Is(err, command.ErrNoSpace) {
+				if n > first/2 {
+					break
+				}
+				// On a slow machine writes overtake who gives back free pages and files of the log.
+				g.wait(fmt.Sprintf("room for more than %d values in round %d, after %d before", n, round, first), func() bool { return len(m.Alarms()) == 0 })
+				continue
 			}
-			if n == total/len(value) {
+			must(t, err)
+			if n++; n > total/len(value) {
 				t.Fatal("more was taken than the disk can hold")
 			}
 		}
-		if first = max(first, n); n < first/2 || n == 0 {
-			t.Errorf("in round %d the disk took %d values, %d before", round, n, first)
-		}
+		t.Logf("round %d: %d values", round, n)
+		first = max(first, n)
 		var removals []command.Request
 		for i := range n {
 			if i%20 != 0 {

@@ -2,9 +2,7 @@ package redis_test
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -31,16 +29,13 @@ func (s *side) Select(db string) { s.db = db[0] - '0' }
 // and compares each reply. PARLOR_DIFFERENTIAL sets how many.
 func TestDifferential(t *testing.T) {
 	t.Parallel()
+	redistest.Each(t, differential)
+}
+
+func differential(t *testing.T, server *redistest.Conn) {
 	total, seed := redistest.Game(t, 30_000)
-	server := redistest.Start(t)
-	play := redistest.Templates
-	if server.Has("HEXPIRE") {
-		// It is a later version, which does other things differently than 7.0.
-		play = slices.DeleteFunc(slices.Clone(redistest.Templates), func(s string) bool {
-			return !strings.Contains(s, "$H") && !strings.Contains(s, "$A $A") && !strings.Contains(s, "DB") && !strings.Contains(s, "PIRE") && !strings.Contains(s, "MOVE $A") && !strings.Contains(s, "{ $A }")
-		})
-	}
-	m := &redistest.Maker{R: rand.New(rand.NewPCG(seed, 0)), Base: time.Now().Unix()/100*100 + 100_000}
+	play := server.Templates()
+	m := server.Maker(rand.New(rand.NewPCG(seed, 0)))
 	for round := 0; total > 0; round++ {
 		o := newOurs()
 		d := &redistest.Duel{T: t, Ours: &side{o, 2 + round%2}, Theirs: server, Proto: 2 + round%2, Verify: o.state.Verify}

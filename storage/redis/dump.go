@@ -127,12 +127,12 @@ func restore(c *command.Call, args [][]byte) (command.Reply, error) {
 	if ttl < 0 {
 		return command.Reply{}, command.Errorf("ERR", "Invalid TTL value, must be >= 0")
 	}
-	payload, err := openPayload(args[3])
+	payload, version, err := openPayload(args[3])
 	if err != nil {
 		return command.Reply{}, err
 	}
 	c.Delete(key)
-	if err := load(c, key, payload); err != nil {
+	if err := load(c, key, payload, version); err != nil {
 		return command.Reply{}, err
 	}
 	if ttl > 0 {
@@ -145,11 +145,15 @@ func restore(c *command.Call, args [][]byte) (command.Reply, error) {
 }
 
 // load makes the value of a payload, at a key where there is none.
-func load(c *command.Call, key, payload []byte) error {
+func load(c *command.Call, key, payload []byte, version uint16) error {
 	r := &rdbReader{b: payload[1:]}
+	kind, valkey := payload[0], version >= rdbVersionValkey
+	if valkey && kind > valkeyHashTimed {
+		return errDumpType(kind, version)
+	}
 	var want, made int64
 	var err error
-	switch payload[0] {
+	switch kind {
 	case rdbString:
 		v := r.string()
 		if r.done() {
@@ -176,17 +180,23 @@ func load(c *command.Call, key, payload []byte) error {
 	case rdbHashZip:
 		want, made, err = r.hash(c, key, r.zipList())
 	case rdbHashTimed, rdbHashTimedOld:
-		want, made, err = r.timedHash(c, key, r.timedFields(payload[0] == rdbHashTimed))
+		if valkey {
+			want, made, err = r.timedHash(c, key, r.valkeyFields())
+			break
+		}
+		want, made, err = r.timedHash(c, key, r.timedFields(kind == rdbHashTimed))
 	case rdbHashTimedPack, rdbHashTimedPackOld:
-		want, made, err = r.timedHash(c, key, r.timedPack(payload[0] == rdbHashTimedPack))
+		want, made, err = r.timedHash(c, key, r.timedPack(kind == rdbHashTimedPack))
 	case rdbZSet, rdbZSetText:
-		want, made, err = r.zset(c, key, r.members(payload[0] == rdbZSet))
+		want, made, err = r.zset(c, key, r.members(kind == rdbZSet))
 	case rdbZSetPack:
 		want, made, err = r.zset(c, key, r.scored(r.listPack()))
 	case rdbZSetZip:
 		want, made, err = r.zset(c, key, r.scored(r.zipList()))
-	case rdbStream1, rdbStream2, rdbStream3:
-		err, want, made = r.loadStream(c, key, payload[0]), 1, 1 // may be empty
+	case rdbStream1, rdbStream2, rdbStream3, rdbStream4, rdbStream5:
+		err, want, made = r.loadStream(c, key, kind), 1, 1 // may be empty
+	default:
+		return errDumpType(kind, version)
 	}
 	if err != nil {
 		return err

@@ -63,6 +63,22 @@ func (r *rdbReader) timedFields(relative bool) (out []timedField) {
 	return out
 }
 
+// valkeyFields reads a hash as Valkey has it: after each field and value its
+// time, 8 bytes, or -1. Times may be later there than they can be here.
+func (r *rdbReader) valkeyFields() (out []timedField) {
+	for n := r.count(); n > 0 && r.more(3); n-- {
+		f := timedField{field: r.string(), value: r.string()}
+		switch at := int64(binary.LittleEndian.Uint64(r.fixed(8))); {
+		case at >= 0:
+			f.at = min(max(at, 1), maxFieldTime)
+		case at != -1:
+			r.fail()
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
 // timedPack reads a packed hash with times, which are as they are.
 func (r *rdbReader) timedPack(preceded bool) (out []timedField) {
 	if preceded {

@@ -229,7 +229,25 @@ func (r *rdbReader) loadStream(c *command.Call, key []byte, kind byte) error {
 			return err
 		}
 	}
+	if kind >= rdbStream4 {
+		r.skipProducers()
+	}
 	return r.err
+}
+
+// skipProducers passes what Redis remembers for XADD … IDMP, which there is not.
+func (r *rdbReader) skipProducers() {
+	r.number() // for how long
+	r.number() // how many
+	for producers := r.count(); producers > 0 && r.more(1); producers-- {
+		r.string()
+		for sent := r.count(); sent > 0 && r.more(1); sent-- {
+			r.string()
+			r.idLens()
+		}
+	}
+	r.number() // how many were added so
+	r.number() // and how many came twice
 }
 
 // addPacked adds the entries of a listpack and gives how many there were.
@@ -332,6 +350,11 @@ func (r *rdbReader) loadGroup(c *command.Call, key []byte, kind byte) error {
 			return err
 		}
 	}
+	if kind >= rdbStream5 {
+		if err := r.loadGivenBack(c, key, name, pending); err != nil {
+			return err
+		}
+	}
 	if r.err == nil && len(pending) > 0 {
 		return errDumpFormat // pending, and nobody has it
 	}
@@ -347,7 +370,7 @@ func (r *rdbReader) loadConsumer(c *command.Call, key, group []byte, kind byte, 
 	}
 	name := r.string()
 	seen := int64(binary.LittleEndian.Uint64(r.fixed(8)))
-	if kind == rdbStream3 {
+	if kind >= rdbStream3 {
 		r.fixed(8)
 	}
 	n := r.count()
@@ -358,13 +381,38 @@ func (r *rdbReader) loadConsumer(c *command.Call, key, group []byte, kind byte, 
 		return orFormat(err)
 	}
 	g.SeenAt(name, max(seen, 0))
+	return r.handOut(g, name, n, pending)
+}
+
+// loadGivenBack takes the entries that XNACK has left to nobody out of pending.
+// Here every pending entry has a consumer: theirs is the one without a name, as
+// which XPENDING of Redis shows them. They are idle since 1970, so whoever claims
+// next gets them.
+func (r *rdbReader) loadGivenBack(c *command.Call, key, group []byte, pending map[keyspace.StreamID]keyspace.Pending) error {
+	n := r.count()
+	if n == 0 {
+		return r.err
+	}
+	g, err := c.XGroup(key, group)
+	if err != nil {
+		return err
+	}
+	nobody := []byte{}
+	if _, err := g.Join(nobody); err != nil {
+		return err
+	}
+	return r.handOut(g, nobody, n, pending)
+}
+
+// handOut reads n ids, moves them from pending to a consumer, and closes g.
+func (r *rdbReader) handOut(g *keyspace.StreamGroup, consumer []byte, n int, pending map[keyspace.StreamID]keyspace.Pending) error {
 	for range n {
 		p, ok := pending[r.rawID()]
 		if r.err != nil || !ok {
 			return errDumpFormat
 		}
 		delete(pending, p.ID)
-		p.Consumer = name
+		p.Consumer = consumer
 		g.Give(p)
 	}
 	g.Close()

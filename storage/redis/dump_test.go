@@ -25,10 +25,15 @@ func sortedUnless(order bool, r command.Reply, size int) command.Reply {
 // Values of all shapes go to a real server and come back.
 func TestPayloadsGoToRedisAndBack(t *testing.T) {
 	t.Parallel()
-	server, o := redistest.Start(t), newOurs()
+	redistest.Each(t, payloadsGoAndComeBack)
+}
+
+func payloadsGoAndComeBack(t *testing.T, server *redistest.Conn) {
+	o := newOurs()
+	server.Do("HELLO", "3") // scores are numbers there, which versions print differently
 	both := func(args ...string) {
 		t.Helper()
-		if mine, theirs := show(wire(o.do(args...), 2)), show(server.Do(args...)); mine != theirs {
+		if mine, theirs := show(wire(o.do(args...), 3)), show(server.Do(args...)); mine != theirs {
 			t.Fatalf("%.60q answers %s, Redis %s", args, mine, theirs)
 		}
 	}
@@ -91,15 +96,15 @@ func TestPayloadsGoToRedisAndBack(t *testing.T) {
 				both(args...)
 			}
 			args := []string{"XINFO", "STREAM", "copy", "FULL"}
-			if mine, theirs := show(redistest.MaskInfo(wire(o.do(args...), 2), true)), show(redistest.MaskInfo(server.Do(args...), true)); mine != theirs {
+			if mine, theirs := show(redistest.MaskInfo(wire(o.do(args...), 3), true)), show(redistest.MaskInfo(server.Do(args...), true)); mine != theirs {
 				t.Fatalf("the copy of %s is %s, in Redis %s", key, mine, theirs)
 			}
 			continue
 		}
 		order := read == "LRANGE" || read == "ZRANGE" || read == "GET"
-		original := wire(o.do(append([]string{read, key}, args[2:]...)...), 2)
+		original := wire(o.do(append([]string{read, key}, args[2:]...)...), 3)
 		for who, copied := range map[string]string{
-			"here":     show(sortedUnless(order, wire(o.do(args...), 2), size)),
+			"here":     show(sortedUnless(order, wire(o.do(args...), 3), size)),
 			"in Redis": show(sortedUnless(order, server.Do(args...), size)),
 		} {
 			if want := show(sortedUnless(order, original, size)); copied != want {
@@ -113,8 +118,10 @@ func TestPayloadsGoToRedisAndBack(t *testing.T) {
 }
 
 // sealed puts version and sum behind a payload.
-func sealed(payload string) string {
-	b := append([]byte(payload), 10, 0)
+func sealed(payload string) string { return sealedAs(10, payload) }
+
+func sealedAs(version byte, payload string) string {
+	b := append([]byte(payload), version, 0)
 	sum := ^crc64.Update(math.MaxUint64, crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9)), b)
 	return string(binary.LittleEndian.AppendUint64(b, sum))
 }
@@ -160,32 +167,41 @@ func FuzzRestore(f *testing.F) {
 	f.Add([]byte("\x16\x01\x00\x01a\x01b"))
 	f.Add([]byte("\x19\x00\x00\x00\x00\x00\x00\x00\x00\x0f\x0f\x00\x00\x00\x03\x00\x81a\x02\x81b\x02\x00\x01\xff"))
 	f.Add([]byte("\x17\x0f\x0f\x00\x00\x00\x03\x00\x81a\x02\x81b\x02\x00\x01\xff"))
+	for _, later := range []string{hashOfValkey91, streamOfRedis86, streamOfRedis88} {
+		b := unhex(f, later)
+		f.Add([]byte(b[:len(b)-10]))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		o := newOurs()
-		o.do("SET", "k", "old")
-		var reply command.Reply
-		// A byte may stand for a hundred and an element be two bytes, each of
-		// which becomes a slice: that much, and no more.
-		if n, most := allocated(func() { reply = o.do("RESTORE", "k", "0", sealed(string(b)), "REPLACE") }), uint64(4<<20+20_000*len(b)); n > most {
-			t.Fatalf("%d bytes took %d bytes of memory, more than %d", len(b), n, most)
-		}
-		if err := o.state.Verify(); err != nil {
-			t.Fatal(err)
-		}
-		if reply.Err() != nil && show(o.do("GET", "k")) != `"old"` {
-			t.Fatalf("%v, and the old value is gone", reply.Err())
-		}
-		again := o.do("DUMP", "k")
-		if again.IsNull() {
-			return // a hash all of whose fields have expired long ago
-		}
-		if again.Err() != nil {
-			t.Fatal(again.Err())
-		}
-		if r := show(o.do("RESTORE", "l", "0", string(again.Str))); r != "+OK" {
-			t.Fatalf("our own payload: %s", r)
-		}
+		restoreAnything(t, sealed(string(b)))
+		restoreAnything(t, sealedAs(80, string(b))) // of Valkey
 	})
+}
+
+func restoreAnything(t *testing.T, payload string) {
+	o := newOurs()
+	o.do("SET", "k", "old")
+	var reply command.Reply
+	// A byte may stand for a hundred and an element be two bytes, each of
+	// which becomes a slice: that much, and no more.
+	if n, most := allocated(func() { reply = o.do("RESTORE", "k", "0", payload, "REPLACE") }), uint64(4<<20+20_000*len(payload)); n > most {
+		t.Fatalf("%d bytes took %d bytes of memory, more than %d", len(payload), n, most)
+	}
+	if err := o.state.Verify(); err != nil {
+		t.Fatal(err)
+	}
+	if reply.Err() != nil && show(o.do("GET", "k")) != `"old"` {
+		t.Fatalf("%v, and the old value is gone", reply.Err())
+	}
+	again := o.do("DUMP", "k")
+	if again.IsNull() {
+		return // a hash all of whose fields have expired long ago
+	}
+	if again.Err() != nil {
+		t.Fatal(again.Err())
+	}
+	if r := show(o.do("RESTORE", "l", "0", string(again.Str))); r != "+OK" {
+		t.Fatalf("our own payload: %s", r)
+	}
 }
 
 // allocated gives how many bytes fn allocates.

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc64"
 	"math"
 	"math/bits"
@@ -14,8 +15,9 @@ import (
 // The payload of DUMP is that of Redis: the type of the value, the value as in
 // an RDB file, two bytes of version and eight of CRC64.
 
-// Types of values in a payload. Those that are written every server from 5.0 on
-// reads; streams need 7.0.
+// Types of values in a payload. A number never gets another meaning, so what is
+// known is read whatever the version; but from 22 on Redis and Valkey each count
+// for themselves.
 const (
 	rdbString    = 0
 	rdbList      = 1
@@ -43,9 +45,18 @@ const (
 	rdbHashTimed        = 24
 	rdbHashTimedPack    = 25
 
-	rdbVersion      = 10
-	rdbVersionTimed = 12 // of hashes with fields that expire
-	rdbVersionRead  = 12
+	rdbStream4 = 26 // 8.6: with what producers have sent lately
+	rdbStream5 = 27 // 8.8: with entries that consumers have given back
+
+	valkeyHashTimed = 22 // 9.0
+)
+
+// Versions of payloads.
+const (
+	rdbVersion       = 10 // 7.0, which is written
+	rdbVersionTimed  = 12 // 7.4: written for hashes with fields that expire
+	rdbVersionValkey = 80 // the first of Valkey's own
+	rdbVersionLast   = 255
 )
 
 // Bounds in bytes.
@@ -69,7 +80,13 @@ var (
 	errDumpCount  = command.Errorf("ERR", "the payload has more than 1048576 fields, members, elements or entries, nothing was changed; restore it in parts")
 )
 
-// dumpSums is the table of the CRC64 that Redis has (Jones).
+// errDumpType refuses a value that another server may well take.
+func errDumpType(kind byte, version uint16) error {
+	return command.Errorf("ERR", fmt.Sprintf("Bad data format: there are no values of type %d (version %d) here, nothing was changed; "+
+		"copy the key with the commands of its type", kind, version))
+}
+
+// dumpSum is the CRC64 that Redis has (Jones).
 func dumpSum(b []byte) uint64 {
 	table := crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
 	return ^crc64.Update(math.MaxUint64, table, b)
@@ -85,16 +102,17 @@ func appendFooter(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, dumpSum(b))
 }
 
-// openPayload checks a payload and gives what is inside.
-func openPayload(b []byte) ([]byte, error) {
+// openPayload checks a payload and gives what is inside: the type and the value.
+func openPayload(b []byte) (inside []byte, version uint16, err error) {
 	n := len(b) - 10
-	if n < 1 || binary.LittleEndian.Uint16(b[n:]) > rdbVersionRead {
-		return nil, errDumpSum
+	if n < 1 {
+		return nil, 0, errDumpSum
 	}
-	if binary.LittleEndian.Uint64(b[n+2:]) != dumpSum(b[:n+2]) {
-		return nil, errDumpSum
+	version = binary.LittleEndian.Uint16(b[n:])
+	if version > rdbVersionLast || binary.LittleEndian.Uint64(b[n+2:]) != dumpSum(b[:n+2]) {
+		return nil, 0, errDumpSum
 	}
-	return b[:n], nil
+	return b[:n], version, nil
 }
 
 func appendRDBLen(b []byte, n uint64) []byte {

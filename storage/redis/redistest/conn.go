@@ -45,19 +45,19 @@ func (c *Conn) Again() *Conn {
 	return again
 }
 
-// Start starts a real server for the test, with some arguments, and connects to
-// it: the one that PARLOR_REDIS_SERVER names, or redis-server. The test is
-// skipped if there is none.
+// Start starts the installed redis-server for the test, with some arguments, and
+// connects to it. The test is skipped if there is none.
 func Start(t testing.TB, args ...string) *Conn {
 	t.Helper()
-	name := "redis-server"
-	if s := os.Getenv("PARLOR_REDIS_SERVER"); s != "" {
-		name = s
-	}
-	path, err := exec.LookPath(name)
+	path, err := exec.LookPath("redis-server")
 	if err != nil {
 		t.Skip("redis-server is not installed: nothing to compare with")
 	}
+	return start(t, path, args...)
+}
+
+func start(t testing.TB, path string, args ...string) *Conn {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "redis") // t.TempDir() can be too long for a socket
 	if err != nil {
 		t.Fatal(err)

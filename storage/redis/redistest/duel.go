@@ -267,6 +267,9 @@ func (d *Duel) exchange(args []string) {
 	}
 	mine, other := d.Ours.Do("DUMP", args[1]), d.Theirs.Do("DUMP", args[1])
 	if mine.Kind == command.KindBulk && other.Kind == command.KindBulk {
+		if d.Theirs.Valkey() && d.Ours.Do("TYPE", args[1]).Text() == "hash" {
+			mine = other // it does not read fields that expire as Redis writes them
+		}
 		restore := []string{"RESTORE", args[2], "0", string(other.Str), "REPLACE"}
 		d.log = append(d.log, fmt.Sprintf("%q", restore))
 		d.compare(restore, d.Ours.Do(restore...), d.Theirs.Do("RESTORE", args[2], "0", string(mine.Str), "REPLACE"))

@@ -89,7 +89,10 @@ var Templates = []string{
 type Maker struct {
 	R    *rand.Rand
 	Base int64 // seconds since 1970 that absolute times are near
-	next int   // for ids of streams
+	// Careful makes commands as their templates say. Otherwise some have an
+	// argument too many or too few, a wrong one, or an option twice.
+	Careful bool
+	next    int // for ids of streams
 }
 
 // Pick chooses one of them.
@@ -240,7 +243,18 @@ func (m *Maker) argument(kind string) string {
 func (m *Maker) Command(template string) []string {
 	words := strings.Fields(template)
 	args, _ := m.expand(words, 0, "")
-	switch m.R.IntN(40) { // now and then a wrong one
+	if !m.Careful {
+		args = m.spoil(args)
+	}
+	if m.R.IntN(4) == 0 {
+		args[0] = strings.ToLower(args[0])
+	}
+	return args
+}
+
+// spoil makes a wrong command of one in thirteen.
+func (m *Maker) spoil(args []string) []string {
+	switch m.R.IntN(40) {
 	case 0:
 		if len(args) > 1 {
 			args = args[:len(args)-1]
@@ -251,9 +265,6 @@ func (m *Maker) Command(template string) []string {
 		if len(args) > 1 {
 			args[1+m.R.IntN(len(args)-1)] = m.junk()
 		}
-	}
-	if m.R.IntN(4) == 0 {
-		args[0] = strings.ToLower(args[0])
 	}
 	return args
 }
@@ -270,7 +281,7 @@ func (m *Maker) expand(words []string, i int, end string) (args []string, next i
 			inner, next := m.expand(words, i+1, "]")
 			if m.R.IntN(2) == 0 {
 				args = append(args, inner...)
-				if m.R.IntN(16) == 0 { // and once more, with another value
+				if m.R.IntN(16) == 0 && !m.Careful { // and once more, with another value
 					inner, _ = m.expand(words, i+1, "]")
 					args = append(args, inner...)
 				}

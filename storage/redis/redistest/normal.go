@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -11,8 +12,11 @@ func (d *Duel) normal(args []string, r command.Reply) command.Reply {
 	name := strings.ToUpper(args[0])
 	if r.Kind == command.KindError {
 		s := string(r.Str)
-		if d.Theirs.Has("HEXPIRE") { // later versions say some things otherwise
+		if d.Theirs.Later() { // which says some things otherwise
 			s, _, _ = strings.Cut(s, " ")
+		}
+		if d.Theirs.Valkey() && s == "WRONGTYPE" { // it looks at a time before it looks at the key
+			s = "ERR"
 		}
 		if s == "ERR timeout is out of range" { // 7.0 overflows
 			s = "ERR timeout is negative"
@@ -56,12 +60,20 @@ func positiveZero(r command.Reply) command.Reply {
 	return r
 }
 
-// MaskInfo takes times and Redis's tree out of XINFO.
+// laterInfo is what XINFO tells only after 7.0.
+var laterInfo = []string{"active-time", "inactive", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates", "nacked-count"}
+
+// MaskInfo takes times, Redis's tree and laterInfo out of XINFO.
 func MaskInfo(r command.Reply, full bool) command.Reply {
+	for i := len(r.Elems) - 2; i >= 0; i -= 2 {
+		if slices.Contains(laterInfo, string(r.Elems[i].Str)) {
+			r.Elems = slices.Delete(r.Elems, i, i+2)
+		}
+	}
 	for i, e := range r.Elems {
 		switch key := string(e.Str); {
 		case e.Kind == command.KindArray || e.Kind == command.KindMap:
-			MaskInfo(e, full)
+			r.Elems[i] = MaskInfo(e, full)
 		case i+1 < len(r.Elems) && (key == "radix-tree-keys" || key == "radix-tree-nodes" || key == "idle" || key == "seen-time"):
 			r.Elems[i+1] = command.Int(0)
 		case full && e.Kind == command.KindInt && e.Int > 1_000_000_000_000:

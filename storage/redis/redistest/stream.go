@@ -57,7 +57,7 @@ func (d *Duel) known(args []string) bool {
 	case slices.Contains(Grown, name) && len(args) > 3:
 		return d.Theirs.Has("WAITAOF")
 	case name == "XREAD" && slices.Contains(args, "+"):
-		return d.Theirs.Has("HEXPIRE")
+		return d.Theirs.Later()
 	}
 	return d.Theirs.Has(name) || !strings.HasPrefix(name, "H")
 }

@@ -85,9 +85,8 @@ mixed: ## upgrades under load, in every order, with steps back: from the commit 
 damage: ## every byte of a log cut off, every bit turned over, every crash twice
 	PARLOR_DAMAGE=1 go test ./raftfsm -run 'CutOff|TurnsOver|CrashesAtAnyPoint' -count=1 -timeout 60m -v
 
-fuzz: ## each fuzz target for a minute
-	@for p in $$(go list ./...); do for f in $$(go test -list '^Fuzz' $$p | grep ^Fuzz || true); do \
-		go test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime 60s || exit 1; done; done
+fuzz: ## each fuzz target for a minute (PACKAGES=./...)
+	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
 .PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge large-keys mixed failover
 .DEFAULT_GOAL := help

@@ -3,6 +3,7 @@ package keyspace_test
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -67,6 +68,18 @@ func variety(t testing.TB) *keyspacetest.State {
 		t.Fatal(err)
 	}
 	return s
+}
+
+// What a row of garbage names is removed without another look: half the number
+// of a room would name all rooms.
+func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
+	for _, key := range []string{"g", "g\x00\x00\x01", "r", "r\xf1\x01"} {
+		s := variety(t)
+		s.Rows.Set(b(key), b("m"))
+		if err := s.Verify(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("row %q names no", key)) {
+			t.Errorf("a row %q: %v", key, err)
+		}
+	}
 }
 
 // Rows that a disk or somebody changed are found by Verify, which neither

@@ -339,6 +339,10 @@ func (v *verifier) stream(o *object, each func(byte, func(k, val []byte))) (entr
 // left looks at the rooms that were left: what their keys own has no owner.
 func (v *verifier) left() {
 	v.rows.Ascend([]byte{rowLeftRoom}, []byte{rowLeftRoom + 1}, func(k, _ []byte) bool {
+		if len(k) != 1+numberSize(k[1:]) {
+			v.fail("row %q names no room", k)
+			return true
+		}
 		for _, room := range v.rooms {
 			if bytes.Equal(room, k[1:]) {
 				v.fail("room %x is marked as left", room)
@@ -390,7 +394,9 @@ func (v *verifier) orphans() {
 		})
 	}
 	v.rows.Ascend([]byte{rowGarbage}, []byte{rowGarbage + 1}, func(k, _ []byte) bool {
-		if owner, ok := v.owned[binary.BigEndian.Uint64(k[1:])]; ok {
+		if len(k) != 9 {
+			v.fail("row %q names no object", k)
+		} else if owner, ok := v.owned[binary.BigEndian.Uint64(k[1:])]; ok {
 			v.fail("key %q: its rows are marked as garbage", owner)
 		}
 		return true

@@ -45,11 +45,11 @@ func dump(c *command.Call, args [][]byte) (command.Reply, error) {
 		add := each(n, rdbSet)
 		err = c.SEach(key, func(m []byte) bool { return add(m) })
 	case keyspace.Hash:
-		if c.HTimed(key) {
-			b, err = dumpTimedHash(c, b, key)
+		n, _ = c.HLen(key)
+		if first := firstFieldTime(c, key); first != 0 {
+			b, err = dumpTimedHash(c, b, key, n, first)
 			break
 		}
-		n, _ = c.HLen(key)
 		add := each(n, rdbHash)
 		err = c.HEach(key, func(f, v []byte) bool { return add(f, v) })
 	case keyspace.ZSet:

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"encoding/binary"
-	"math"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -17,22 +16,27 @@ type timedField struct {
 	at           int64
 }
 
-// dumpTimedHash appends a hash with fields that expire.
-func dumpTimedHash(c *command.Call, b, key []byte) ([]byte, error) {
-	first, n := int64(math.MaxInt64), int64(0)
-	err := c.HEachTimed(key, func(_, _ []byte, at int64) bool {
-		if n++; at != 0 {
-			first = min(first, at)
+// firstFieldTime is when the first field of a hash expires, 0 if none does. Those that
+// have expired and are still to be removed do not count.
+func firstFieldTime(c *command.Call, key []byte) (first int64) {
+	if !c.HTimed(key) {
+		return 0
+	}
+	_ = c.HEachTimed(key, func(_, _ []byte, at int64) bool { // it is a hash
+		if at != 0 && (first == 0 || at < first) {
+			first = at
 		}
 		return true
 	})
-	if err != nil {
-		return nil, err
-	}
+	return first
+}
+
+// dumpTimedHash appends a hash of n fields, of which some expire.
+func dumpTimedHash(c *command.Call, b, key []byte, n, first int64) ([]byte, error) {
 	b = append(b, rdbHashTimed)
 	b = binary.LittleEndian.AppendUint64(b, uint64(first))
 	b = appendRDBLen(b, uint64(n))
-	err = c.HEachTimed(key, func(field, value []byte, at int64) bool {
+	err := c.HEachTimed(key, func(field, value []byte, at int64) bool {
 		ttl := int64(0)
 		if at != 0 {
 			ttl = at - first + 1

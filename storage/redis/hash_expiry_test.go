@@ -182,3 +182,21 @@ func TestASweepRemovesFieldsWithoutAnybodyNoticing(t *testing.T) {
 		t.Errorf("something is due at %d", ms)
 	}
 }
+
+// Between the expiry of a hash's only such field and its removal, the payload is that
+// of a plain hash.
+func TestAHashIsDumpedRightAfterItsFieldHasExpired(t *testing.T) {
+	for _, others := range []int{1, 200} {
+		o := newOurs()
+		for i := range others {
+			o.do("HSET", "cart", fmt.Sprint("field", i), "v")
+		}
+		want := show(o.do("DUMP", "cart"))
+		play(t, o, `
+			HSETEX cart PX 10 FIELDS 1 apple 1 => 1
+			+ 10`)
+		if got := show(o.do("DUMP", "cart")); got != want {
+			t.Errorf("beside %d other fields: %.60s, want %.60s", others, got, want)
+		}
+	}
+}

@@ -19,7 +19,6 @@ var (
 	errHelloNoAuth = command.Errorf("NOAUTH", "HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 	errClientName  = command.Errorf("ERR", "Client names cannot contain spaces, newlines or special characters.")
 	errLongName    = command.Errorf("ERR", "Client names cannot be longer than "+strconv.Itoa(maxClientName)+" bytes.")
-	errDBIndex     = command.Errorf("ERR", "DB index is out of range")
 )
 
 // always is the brief of a command that never waits.

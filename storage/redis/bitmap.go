@@ -22,7 +22,11 @@ func bitmapCommands() []entry {
 	}
 }
 
-const maxBits = keyspace.MaxValue * 8
+const (
+	maxBits = keyspace.MaxValue * 8 // that can be set
+	// maxBitsRead is as in Redis: behind the end of a string there are zeros.
+	maxBitsRead = 1 << 32
+)
 
 var (
 	errBitOffset = command.Errorf("ERR", "bit offset is not an integer or out of range")
@@ -40,7 +44,7 @@ func bitOffset(arg []byte, width int) (int64, error) {
 	if !ok || n < 0 || n >= 1<<40 {
 		return 0, errBitOffset
 	}
-	if n *= scale; n >= maxBits {
+	if n *= scale; n >= maxBitsRead {
 		return 0, errBitOffset
 	}
 	return n, nil
@@ -64,6 +68,9 @@ func setbit(c *command.Call, args [][]byte) (command.Reply, error) {
 	at, err := bitOffset(args[2], 0)
 	if err != nil {
 		return command.Reply{}, err
+	}
+	if at >= maxBits {
+		return command.Reply{}, errBitOffset
 	}
 	on, ok := parseInt(args[3])
 	if !ok || on&^1 != 0 {

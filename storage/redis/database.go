@@ -22,6 +22,20 @@ var (
 	errDBRange  = command.Errorf("ERR", "DB index is out of range")
 )
 
+// ParseDB reads the number of a database, with the errors of SELECT.
+func ParseDB(arg []byte) (uint8, error) {
+	n, err := intArg(arg)
+	switch {
+	case err != nil:
+		return 0, err
+	case n != int64(int32(n)):
+		return 0, command.Errorf("ERR", "value is out of range, value must between -2147483648 and 2147483647")
+	case n < 0 || n >= keyspace.Databases:
+		return 0, errDBRange
+	}
+	return uint8(n), nil
+}
+
 // holdsReserved says whether a database has keys of reserved names.
 func holdsReserved(c *command.Call, db uint8) bool {
 	home := c.DB()
@@ -133,18 +147,12 @@ func swapdb(c *command.Call, args [][]byte) (command.Reply, error) {
 }
 
 func move(c *command.Call, args [][]byte) (command.Reply, error) {
-	n, err := intArg(args[2])
+	db, err := ParseDB(args[2])
 	if err != nil {
 		return command.Reply{}, err
 	}
-	if n != int64(int32(n)) {
-		return command.Reply{}, command.ErrNotInteger
-	}
-	if n < 0 || n >= keyspace.Databases {
-		return command.Reply{}, errDBRange
-	}
-	if uint8(n) == c.DB() {
+	if db == c.DB() {
 		return command.Reply{}, command.Errorf("ERR", "source and destination objects are the same")
 	}
-	return command.Bool(c.Move(args[1], uint8(n))), nil
+	return command.Bool(c.Move(args[1], db)), nil
 }

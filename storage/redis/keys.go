@@ -191,14 +191,10 @@ func copyKey(c *command.Call, args [][]byte) (command.Reply, error) {
 			replace = true
 		case is(args[i], "DB") && i+1 < len(args):
 			i++
-			n, err := intArg(args[i])
-			if err != nil {
+			var err error
+			if db, err = ParseDB(args[i]); err != nil {
 				return command.Reply{}, err
 			}
-			if n < 0 || n >= keyspace.Databases {
-				return command.Reply{}, command.Errorf("ERR", "DB index is out of range")
-			}
-			db = uint8(n)
 		default:
 			return command.Reply{}, command.ErrSyntax
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
 )
@@ -101,7 +102,7 @@ func FuzzVerify(f *testing.F) {
 		if remove {
 			s.Rows.Delete(keys[int(n)%len(keys)])
 		}
-		if len(key) > 0 {
+		if len(key) > 0 && len(key) <= storage.MaxKey {
 			s.Rows.Set(key, value)
 		}
 		var before, after runtime.MemStats

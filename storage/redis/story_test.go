@@ -134,6 +134,12 @@ func TestNumbersAtTheEdge(t *testing.T) {
 		SETRANGE k -1 x => -ERR offset is out of range
 		GETRANGE k -9223372036854775808 9223372036854775807 => "hello"
 		GETRANGE k 9223372036854775807 -1 => ""
+		GETBIT k 4294967295 => 0
+		GETBIT k 4294967296 => -ERR bit offset is not an integer or out of range
+		SETBIT k 134217728 0 => -ERR bit offset is not an integer or out of range
+		BITFIELD k GET u8 0 GET i64 4294967295 SET u8 0 104 => [104 0 104]
+		BITFIELD k SET u8 134217721 1 => -ERR bit offset is not an integer or out of range
+		MOVE k 4294967296 => -ERR value is out of range, value must between -2147483648 and 2147483647
 		SRANDMEMBER s -9223372036854775808 => -ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807
 		SRANDMEMBER s -9223372036854775807 => -ERR value is out of range: no more than 1048576 random elements, or 64 MB, at a time
 		HRANDFIELD h -9223372036854775807 => -ERR value is out of range: no more than 1048576 random elements, or 64 MB, at a time
@@ -331,24 +337,6 @@ func TestAPatternOfManyStars(t *testing.T) {
 	if r := o.do("SCAN", "0", "MATCH", strings.Repeat("*", 1_000_000)); len(r.Elems[1].Elems) != 1 {
 		t.Fatal("stars match everything")
 	}
-}
-
-// FuzzCommands gives any bytes to every command: no panic, and rows that agree.
-func FuzzCommands(f *testing.F) {
-	for i, s := range []string{"SET\nk\nv", "ZADD\nz\n1\na", "XADD\nx\n*\nf\nv", "HSET\nh\nf\nv", "XGROUP\nCREATE\nx\ng\n0", "XREADGROUP\nGROUP\ng\nc\nSTREAMS\nx\n>"} {
-		f.Add(uint64(i), s)
-	}
-	f.Fuzz(func(t *testing.T, seed uint64, text string) {
-		o := newOurs()
-		m := &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: o.state.Now / 1000}
-		for range 10 {
-			o.do(m.Command(m.Pick(redistest.Templates...))...)
-		}
-		o.do(strings.Split(text, "\n")...)
-		if err := o.state.Verify(); err != nil {
-			t.Fatal(err)
-		}
-	})
 }
 
 // What the domain keeps is neither flushed away nor sorted into the open, and

@@ -30,6 +30,7 @@ func (r *Rows) Get(key []byte) ([]byte, bool) { return r.tree.Get(string(key)) }
 
 // Set sets a row.
 func (r *Rows) Set(key, value []byte) {
+	checkKey(key)
 	if value == nil {
 		value = []byte{}
 	}
@@ -60,8 +61,16 @@ func (r *Rows) Look(from, to []byte, fn func(key, value []byte) bool) { r.Ascend
 
 // Delete removes a row.
 func (r *Rows) Delete(key []byte) {
+	checkKey(key)
 	if old, had := r.tree.Delete(string(key)); had {
 		r.undo = append(r.undo, change{string(key), old, true})
+	}
+}
+
+// checkKey panics where a table does.
+func checkKey(key []byte) {
+	if len(key) == 0 || len(key) > storage.MaxKey {
+		panic("keyspacetest: key outside of its limits")
 	}
 }
 

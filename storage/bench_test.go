@@ -67,6 +67,34 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
+// BenchmarkGetExpected is 16 rows of a data file that is much larger than the processor's
+// caches, one after the other, and when the table is told of them beforehand.
+func BenchmarkGetExpected(b *testing.B) {
+	const rows = 8 * benchRows
+	db := tempDB(b, Options{OverlayBudget: 2 << 30, light: true})
+	fill(db, 0, rows)
+	defer db.Hurry()()
+	checkpoint(b, db)
+	for _, how := range []string{"alone", "together"} {
+		b.Run(how, func(b *testing.B) {
+			t := db.Begin()
+			defer t.Abort()
+			for b.Loop() {
+				var keys [16][]byte
+				for i := range keys {
+					keys[i] = benchKey(rand.IntN(rows))
+				}
+				if list := keys; how == "together" {
+					t.Expect(list[:])
+				}
+				for _, key := range keys {
+					t.Get(key)
+				}
+			}
+		})
+	}
+}
+
 // BenchmarkSet is a Set in batches of 256, with the commit.
 func BenchmarkSet(b *testing.B) {
 	db := benchDB(b, 0)

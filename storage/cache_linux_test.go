@@ -404,6 +404,12 @@ func TestLargeLeavesAreReadAheadOfACheckpoint(t *testing.T) {
 	}
 }
 
+func TestExpectedRowsOfAColdTableAreNotTouched(t *testing.T) {
+	c := newColdTable(t, evenRows(1000, 100))
+	c.forget()
+	c.batch(func(b *Batch) { b.Expect([][]byte{[]byte(c.keys[0]), []byte(c.keys[300]), []byte(c.keys[600])}) })
+}
+
 func TestATableThatIsInMemoryIsLeftAlone(t *testing.T) {
 	c := newColdTable(t, evenRows(1000, 100))
 	c.walk(t, func(s *Snapshot) {

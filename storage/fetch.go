@@ -29,7 +29,7 @@ func (b *Batch) Expect(keys [][]byte) { b.db.fetch(keys, true) }
 // Expect implements Fetcher.
 func (l *live) Expect(keys [][]byte) { (*DB)(l).fetch(keys, false) }
 
-// fetch goes through the layers in memory, each with the keys that those above do not
+// fetch goes through the layers, each with the keys that those above do not
 // have. The caller holds mu, alone if he is about to write.
 func (db *DB) fetch(keys [][]byte, writing bool) {
 	for left := range slices.Chunk(keys, fetchStep) {
@@ -37,7 +37,8 @@ func (db *DB) fetch(keys [][]byte, writing bool) {
 		if db.frozen != nil {
 			left, _ = db.frozen.fetch(left, false)
 		}
-		db.recent.fetch(left)
+		left, _ = db.recent.fetch(left)
+		db.base.rows.expect(left)
 	}
 }
 
@@ -72,12 +73,13 @@ func (o *overlay) fetch(keys [][]byte, writing bool) (absent [][]byte, sum byte)
 	return absent, sum
 }
 
-// fetch fetches what a look-up of up to fetchStep keys will need.
+// fetch fetches what a look-up of up to fetchStep keys will need. It gives those that
+// are not here, in the memory of keys.
 //
 //go:noinline
-func (x *recent) fetch(keys [][]byte) (sum byte) {
+func (x *recent) fetch(keys [][]byte) (absent [][]byte, sum byte) {
 	if len(keys) == 0 || len(x.pieces) == 0 {
-		return 0
+		return keys, 0
 	}
 	var found [fetchStep]uint64
 	guessSlots(&x.parts, x.seed, keys, &found)
@@ -86,13 +88,16 @@ func (x *recent) fetch(keys [][]byte) (sum byte) {
 			sum += x.from(slot)[0]
 		}
 	}
-	for _, slot := range found[:len(keys)] {
-		if slot != 0 {
-			_, value := x.at(slot)
-			sum += fetchValue(value)
+	absent = keys[:0]
+	for i, key := range keys {
+		if found[i] == 0 {
+			absent = append(absent, key)
+			continue
 		}
+		_, value := x.at(found[i])
+		sum += fetchValue(value)
 	}
-	return sum
+	return absent, sum
 }
 
 // guessSlots finds for each key the first slot with its hash, 0 if there is none. That

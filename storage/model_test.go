@@ -533,6 +533,9 @@ func (m *machine) find(t *rapid.T, r Reader, want map[string]string) {
 		for _, key := range keys {
 			expected = append(expected, []byte(key))
 		}
+		if rapid.Bool().Draw(t, "warm") { // or they are not looked for in the data file
+			m.db.file.cache.warmth.Store(warmAfter)
+		}
 		f.Expect(expected)
 	}
 	for _, key := range keys {

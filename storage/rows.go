@@ -32,6 +32,7 @@ type fileRows struct {
 	tree    tree        // of the bucket
 	damaged func(error) // is told of damage, and does not return
 	cursors sync.Pool   // of *bbolt.Cursor: one costs four allocations
+	leads   leads
 }
 
 func (r *fileRows) cursor() *bbolt.Cursor {
@@ -47,6 +48,11 @@ func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
 	scouted := r.tree.doubts(key)
 	if scouted && !r.reach(key, p) {
 		return nil, false
+	}
+	if !scouted {
+		if value, shown := r.follow(key); shown {
+			return value, true
+		}
 	}
 	c := r.cursor()
 	defer r.cursors.Put(c)

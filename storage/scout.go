@@ -304,9 +304,21 @@ func (n *node) place(i int, withValue bool) span {
 	return span{n.from + min(from, size), n.from + min(from+int64(order.Uint32(head[4:]))+value, size)}
 }
 
+// key is what place names, with less work: searches do little else.
 func (n *node) key(i int) []byte {
-	s := n.place(i, false)
-	return n.bytes[s.from-n.from : s.to-n.from]
+	from := n.bytes[pageHeader+i*elementSize:]
+	head := (*[elementSize]byte)(from)[:]
+	if n.leaf {
+		head = head[4:]
+	}
+	from = from[min(uint64(binary.NativeEndian.Uint32(head)), uint64(len(from))):]
+	return from[:min(uint64(binary.NativeEndian.Uint32(head[4:])), uint64(len(from)))]
+}
+
+// row gives the key of an element of a leaf, and its value with the sum.
+func (n *node) row(i int) (key, stored []byte) {
+	key, s := n.key(i), n.place(i, true)
+	return key, n.bytes[s.from-n.from : s.to-n.from][len(key):]
 }
 
 // child is the page that an element of a branch points to.

@@ -16,7 +16,8 @@ func (e everything) has(mapped []byte, s span) bool {
 func (everything) ask([]byte, span)   {}
 func (everything) await([]byte, span) {}
 
-// A scout comes to an end, and stays in the file, whatever is in it.
+// A scout comes to an end, and stays in the file, whatever is in it. So do searches that
+// go together.
 func FuzzScout(f *testing.F) {
 	const pageSize = 64
 	page := func(flags uint16, elements ...uint32) []byte {
@@ -34,7 +35,14 @@ func FuzzScout(f *testing.F) {
 	f.Add(page(leafFlag, 0, 1<<31, 1<<31, 1<<31), []byte{}, uint8(3))
 	f.Fuzz(func(t *testing.T, pages, key []byte, but uint8) {
 		mapped := slices.Clip(append(make([]byte, 2*pageSize), pages...))
+		for at := 0; at+pageSize <= len(mapped); at += pageSize {
+			binary.NativeEndian.PutUint64(mapped[at:], uint64(at/pageSize)) // each has its number
+		}
 		tr := tree{mapped, pageSize, 2, newPageCache(everything{int64(but)}, new(diskWaits))}
+		rows := fileRows{tree: tr, damaged: func(error) {}}
+		tr.cache.warmth.Store(warmAfter)
+		rows.expect([][]byte{key, behind(key), {}})
+		rows.follow(key)
 		for kind := toRow; kind <= downward; kind++ {
 			if _, done := tr.bring(errand{kind, [][]byte{key, behind(key)}, key, mostAhead}, patience{}); !done {
 				t.Error("who waits has given up")

@@ -210,7 +210,10 @@ func compareCosts(t *testing.T, choices []keyChoice) {
 		}
 		t.Log(line)
 	}
-	for _, l := range []keyLoad{{"HGETALL", 1, 1, 4000}, {"HGETALL", 8, 16, 25_600}, {"SET", 1, 1, 500}, {"SET", 8, 16, 12_800}} {
+	for _, l := range []keyLoad{
+		{"HGETALL", 1, 1, 4000}, {"HGETALL", 50, 1, 10_000}, {"HGETALL", 8, 16, 25_600},
+		{"SET", 1, 1, 500}, {"SET", 50, 1, 5000}, {"SET", 8, 16, 12_800},
+	} {
 		for _, k := range choices {
 			waitCheckpoint(t, k.m)
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/bits"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,10 +31,14 @@ func TestPayloadsGoToRedisAndBack(t *testing.T) {
 
 func payloadsGoAndComeBack(t *testing.T, server *redistest.Conn) {
 	o := newOurs()
-	server.Do("HELLO", "3") // scores are numbers there, which versions print differently
+	proto := 2
+	if server.Later() { // which prints scores otherwise: in RESP3 they are numbers
+		proto = 3
+		server.Do("HELLO", "3")
+	}
 	both := func(args ...string) {
 		t.Helper()
-		if mine, theirs := show(wire(o.do(args...), 3)), show(server.Do(args...)); mine != theirs {
+		if mine, theirs := show(wire(o.do(args...), proto)), show(server.Do(args...)); mine != theirs {
 			t.Fatalf("%.60q answers %s, Redis %s", args, mine, theirs)
 		}
 	}
@@ -96,15 +101,15 @@ func payloadsGoAndComeBack(t *testing.T, server *redistest.Conn) {
 				both(args...)
 			}
 			args := []string{"XINFO", "STREAM", "copy", "FULL"}
-			if mine, theirs := show(redistest.MaskInfo(wire(o.do(args...), 3), true)), show(redistest.MaskInfo(server.Do(args...), true)); mine != theirs {
+			if mine, theirs := show(redistest.MaskInfo(wire(o.do(args...), proto), true)), show(redistest.MaskInfo(asIn70(server.Do(args...)), true)); mine != theirs {
 				t.Fatalf("the copy of %s is %s, in Redis %s", key, mine, theirs)
 			}
 			continue
 		}
 		order := read == "LRANGE" || read == "ZRANGE" || read == "GET"
-		original := wire(o.do(append([]string{read, key}, args[2:]...)...), 3)
+		original := wire(o.do(append([]string{read, key}, args[2:]...)...), proto)
 		for who, copied := range map[string]string{
-			"here":     show(sortedUnless(order, wire(o.do(args...), 3), size)),
+			"here":     show(sortedUnless(order, wire(o.do(args...), proto), size)),
 			"in Redis": show(sortedUnless(order, server.Do(args...), size)),
 		} {
 			if want := show(sortedUnless(order, original, size)); copied != want {
@@ -115,6 +120,20 @@ func payloadsGoAndComeBack(t *testing.T, server *redistest.Conn) {
 	if err := o.state.Verify(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// asIn70 takes out of a server's reply to XINFO what is told only after 7.0.
+func asIn70(r command.Reply) command.Reply {
+	later := []string{"active-time", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates", "nacked-count"}
+	for i := len(r.Elems) - 2; i >= 0; i -= 2 {
+		if slices.Contains(later, string(r.Elems[i].Str)) {
+			r.Elems = slices.Delete(r.Elems, i, i+2)
+		}
+	}
+	for i, e := range r.Elems {
+		r.Elems[i] = asIn70(e)
+	}
+	return r
 }
 
 // sealed puts version and sum behind a payload.

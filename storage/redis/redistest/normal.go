@@ -1,7 +1,6 @@
 package redistest
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -60,20 +59,12 @@ func positiveZero(r command.Reply) command.Reply {
 	return r
 }
 
-// laterInfo is what XINFO tells only after 7.0.
-var laterInfo = []string{"active-time", "inactive", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates", "nacked-count"}
-
-// MaskInfo takes times, Redis's tree and laterInfo out of XINFO.
+// MaskInfo takes times and Redis's tree out of XINFO.
 func MaskInfo(r command.Reply, full bool) command.Reply {
-	for i := len(r.Elems) - 2; i >= 0; i -= 2 {
-		if slices.Contains(laterInfo, string(r.Elems[i].Str)) {
-			r.Elems = slices.Delete(r.Elems, i, i+2)
-		}
-	}
 	for i, e := range r.Elems {
 		switch key := string(e.Str); {
 		case e.Kind == command.KindArray || e.Kind == command.KindMap:
-			r.Elems[i] = MaskInfo(e, full)
+			MaskInfo(e, full)
 		case i+1 < len(r.Elems) && (key == "radix-tree-keys" || key == "radix-tree-nodes" || key == "idle" || key == "seen-time"):
 			r.Elems[i+1] = command.Int(0)
 		case full && e.Kind == command.KindInt && e.Int > 1_000_000_000_000:

@@ -142,14 +142,14 @@ func (n *Node) compareHashes(reign context.Context) {
 	n.settle(reign, f)
 }
 
-// survey asks all members the same thing.
+// survey asks this member and all that follow it the same thing.
 func (n *Node) survey(ctx context.Context, what string, index uint64, ask func(ctx context.Context, id string) (string, error)) finding {
 	f := finding{What: what, Index: index, Answers: map[string]string{}, Leader: n.id.NodeID}
 	type result struct {
 		id, answer string
 		err        error
 	}
-	servers := n.servers()
+	servers := slices.DeleteFunc(slices.Clone(n.servers()), func(s raft.Server) bool { return string(s.ID) != n.id.NodeID && !n.follows(string(s.ID)) })
 	results := make(chan result, len(servers))
 	for _, s := range servers {
 		id := string(s.ID)

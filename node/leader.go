@@ -144,8 +144,7 @@ func (n *Node) followLeadership(stop <-chan struct{}) {
 // entry also sets the group's clock.
 func (n *Node) takeOffice(term uint64) {
 	n.takeUpTime(term)
-	entry := raftfsm.EncodeParts(n.clock.now(), newSeed(), 0, nil)
-	future := n.raft.ApplyLog(raft.Log{Data: entry}, 0)
+	future := n.writeNothing()
 	if err := n.await(future); err != nil {
 		n.log.Info("lost the leadership before it began", "term", term, "err", err)
 		return
@@ -155,12 +154,16 @@ func (n *Node) takeOffice(term uint64) {
 	}
 	n.log.Info("leading the group", "term", term, "index", future.Index())
 	n.metrics.elected.Inc()
-	n.settled()
 	n.lead.begin(term, future.Index())
 	n.trans.Commit(future.Index(), term)
 	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 		n.lead.endIn(term) // it was lost between the look and the beginning
 	}
+}
+
+// writeNothing appends an entry without commands to the log of this leader.
+func (n *Node) writeNothing() raft.ApplyFuture {
+	return n.raft.ApplyLog(raft.Log{Data: raftfsm.EncodeParts(n.clock.now(), newSeed(), 0, nil)}, 0)
 }
 
 // tick proposes the passing of time, while something waits for it.

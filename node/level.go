@@ -87,10 +87,10 @@ func (n *Node) Upgrade(ctx context.Context) Upgrade {
 			who += " (" + m.Name + ")"
 		}
 		switch {
+		case !m.Reachable: // what it ran when it was last heard of may have been replaced
+			u.Hinders = append(u.Hinders, fmt.Sprintf("node %s does not answer: start it with the newer program, or take it out with parlor cluster remove", who))
 		case !m.Levels.Has(u.Newest):
 			u.Hinders = append(u.Hinders, fmt.Sprintf("node %s runs program %s, which supports feature level %s: install the newer one", who, cmp.Or(m.Version, "of an unknown version"), m.Levels))
-		case !m.Reachable:
-			u.Hinders = append(u.Hinders, fmt.Sprintf("node %s does not answer: start it with the newer program, or take it out with parlor cluster remove", who))
 		}
 	}
 	u.Ready = u.Newest > u.Level && len(u.Hinders) == 0

@@ -84,8 +84,6 @@ type Node struct {
 	kept         folder.Identity // as it is in the data folder
 	changing     sync.Mutex      // one change of the membership at a time
 	restoring    sync.Mutex      // one restore at a time
-	unsettled    atomic.Bool     // there is a mark of a restore
-	replacing    atomic.Bool     // the state is being replaced by a restore of this member
 	renewing     sync.Mutex      // one change of the credentials at a time
 	rotation     sync.Mutex      // one step of replacing the authority at a time
 	transferring sync.Mutex      // the leadership is handed over once at a time
@@ -132,9 +130,6 @@ func Open(opts Options) (*Node, error) {
 		return nil, withRoom(opts.Dir, folder.WithOwner(opts.Dir, err))
 	}
 	n.lock = lock
-	if err := n.checkSettled(); err != nil {
-		return nil, errors.Join(err, n.stop())
-	}
 	return n, nil
 }
 
@@ -295,7 +290,7 @@ func (n *Node) openPort(ln net.Listener) {
 	if n.opt.wire != nil {
 		wire = n.opt.wire(wire)
 	}
-	n.trans = transport.New(n.serves, n.meetForVote, wire)
+	n.trans = transport.New(transport.Member{Serves: n.serves, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed}, wire)
 	answers := &callServer{ctx: n.ctx, removed: n.isRemoved, methods: map[string]handler{
 		callReadIndex: n.answerReadIndex,
 		callReadPoint: n.answerReadPoint,

@@ -276,8 +276,8 @@ func (n *Node) leaderReadIndex() (uint64, error) {
 var errNotLeader = fault.New(fault.NotLeader, "this member does not lead the group")
 
 // answerReadIndex serves a follower; many of its reads share one call.
-func (n *Node) answerReadIndex(_ context.Context, _ string, _ []byte) (any, error) {
-	if n.lead.term.Load() == 0 {
+func (n *Node) answerReadIndex(_ context.Context, peer string, _ []byte) (any, error) {
+	if n.lead.term.Load() == 0 || !n.follows(peer) {
 		return nil, errNotLeader
 	}
 	n.news.want()

@@ -111,7 +111,7 @@ func recoverMember(ctx context.Context, opts Options, id folder.Identity, keep [
 	if err := n.release(); err != nil { // its state is the group's from now on
 		return r, err
 	}
-	return r, errors.Join(n.forget(r.Kept), removeMark(opts.Dir, folder.RestoringFile), removeMark(opts.Dir, folder.CopiedFile))
+	return r, errors.Join(n.forget(r.Kept), forgetDenial(opts.Dir))
 }
 
 // logEnd is where a member's log ends.

@@ -187,8 +187,7 @@ func (n *Node) serveSeed(conn *tls.Conn) {
 	}
 	stream, err := n.freshTable(req.Least)
 	if err == nil {
-		empty := raftfsm.EncodeParts(n.clock.now(), newSeed(), 0, nil) // see snapshot
-		if err = n.await(n.raft.ApplyLog(raft.Log{Data: empty}, 0)); err != nil {
+		if err = n.await(n.writeNothing()); err != nil { // see snapshot
 			stream.Close()
 		}
 	}

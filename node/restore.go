@@ -50,8 +50,8 @@ var (
 )
 
 // Restore replaces the group's state by that of a backup. If it fails before
-// the leader has taken it over, nothing has changed; if the leader dies after
-// that, the group may have either state, and Restore can be called again.
+// the leader has taken it over, nothing has changed; if the leader dies or is deposed
+// after that, the group may have either state, and Restore can be called again.
 // Requests that are under way are carried out after it, or fail with UNKNOWN.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Restored, error) {
 	if !n.restoring.TryLock() {
@@ -72,11 +72,14 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Rest
 		if err == nil {
 			break
 		}
-		if tries == restoreTries || !leadershipMoved(err) {
-			return Restored{}, restoreError(err)
+		if !leadershipMoved(err) {
+			return Restored{}, err
+		}
+		if tries == restoreTries {
+			return Restored{}, restoreBrokeOff(err)
 		}
 		if err := n.leadHere(ctx); err != nil {
-			return Restored{}, err
+			return Restored{}, restoreBrokeOff(err)
 		}
 	}
 	out.Index = n.Applied()
@@ -93,7 +96,7 @@ func (n *Node) replaceBy(s *staging.Table) (epoch string, err error) {
 	if epoch, err = n.naturalize(s); err != nil {
 		return "", err
 	}
-	return epoch, n.replaceState(s, epoch)
+	return epoch, n.replaceState(s)
 }
 
 // leadershipMoved says whether something failed because another member leads or
@@ -102,11 +105,9 @@ func leadershipMoved(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-func restoreError(err error) error {
-	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-		return fault.New(fault.NotLeader, "this member does not lead any more; nothing was changed: try again")
-	}
-	return err
+// restoreBrokeOff is the error of a restore that was begun by a member which does not lead any more.
+func restoreBrokeOff(why error) error {
+	return fault.New(fault.NotLeader, "this member has lost the leadership in the middle, and the group may have either state: restore again, on the leader. "+why.Error())
 }
 
 // leadHere makes this member the leader: only the leader can restore. If it is behind
@@ -124,7 +125,7 @@ func (n *Node) leadHere(ctx context.Context) error {
 			err := n.TransferLeader(ctx, n.id.NodeID)
 			if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.Behind || e.Code == fault.Unreachable) {
 				refusal = e
-			} else if err != nil && ctx.Err() == nil {
+			} else if err != nil && !errors.Is(err, command.ErrNoLeader) && ctx.Err() == nil {
 				return fmt.Errorf("making this member the leader: %w", err)
 			}
 		}
@@ -263,27 +264,20 @@ func copyKey(from, to *keyspace.Tx, key []byte) error {
 }
 
 // replaceState has raft put the staged table in the place of the group's.
-func (n *Node) replaceState(s *staging.Table, epoch string) error {
+func (n *Node) replaceState(s *staging.Table) error {
 	stream, err := s.DB.OpenStream()
 	if err != nil {
 		return fmt.Errorf("reading the prepared backup: %w", err)
 	}
 	defer stream.Close()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: stream.Meta().Index, Term: stream.Meta().Term, Size: stream.Size()}
-	if err := n.markRestoring(epoch); err != nil {
-		return err
-	}
 	// Whoever works as the leader stops, and begins anew with what is there
 	// then. The entry with which the leader takes office also lets readers
 	// know how far the new state reaches.
-	term, before := n.raft.CurrentTerm(), n.db.Stats().Epoch
+	term := n.raft.CurrentTerm()
+	n.log.Info("replacing the group's state by a backup", "bytes", meta.Size)
 	n.lead.end()
-	n.replacing.Store(true)
 	err = n.awaitCall(func() error { return n.raft.Restore(meta, stream, 0) })
-	n.replacing.Store(false)
-	if n.db.Stats().Epoch == before {
-		n.settled() // nothing was replaced
-	}
 	if n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
 		n.takeOffice(term)
 	}

@@ -405,3 +405,15 @@ func (n *Node) meetForVote(id raft.ServerID) error {
 	}
 	return err
 }
+
+// forgetDenial takes back what deny has written down.
+func forgetDenial(dir string) error {
+	err := os.Remove(filepath.Join(dir, folder.CopiedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return storage.SyncDir(dir)
+}

@@ -81,6 +81,10 @@ func (s *LogStore) GetLog(index uint64, l *raft.Log) error {
 }
 
 func (s *LogStore) getChecked(index uint64, l *raft.Log) error {
+	// raft-wal 0.4.2 still gives an entry that was removed while it is in the file that is being written.
+	if first, err := s.inner.FirstIndex(); err == nil && index < first {
+		return raft.ErrLogNotFound
+	}
 	err := s.inner.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return err

@@ -58,6 +58,20 @@ func TestLogStoreSaysWhetherItIsMonotonic(t *testing.T) {
 	}
 }
 
+func TestAnEntryThatWasRemovedIsNotFound(t *testing.T) {
+	l := openLog(t, t.TempDir())
+	appendLogs(t, l, 1, 3, 1)
+	if err := l.DeleteRange(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.GetLog(1, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("the first entry: %v", err)
+	}
+	if err := l.GetLog(2, new(raft.Log)); err != nil {
+		t.Errorf("the second entry: %v", err)
+	}
+}
+
 // brokenStable is a stable store whose disk fails.
 type brokenStable struct {
 	*raft.InmemStore

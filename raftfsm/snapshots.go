@@ -192,6 +192,9 @@ func (k *sink) Write(p []byte) (int, error) {
 		return 0, errors.New("writing to a closed snapshot")
 	}
 	if k.in == nil {
+		if err := k.checkNewer(); err != nil {
+			return 0, k.store.refuse(err)
+		}
 		in, err := k.store.db.Receive()
 		if err != nil {
 			return 0, k.store.refuse(err)
@@ -204,6 +207,16 @@ func (k *sink) Write(p []byte) (int, error) {
 		return n, k.store.refuse(err)
 	}
 	return n, nil
+}
+
+// checkNewer refuses a snapshot that would take entries away which this member has
+// acknowledged. One of a later term may be of a lower index: then the table is that of a restore
+// which the group has not taken, and a majority has all that it has taken without this member.
+func (k *sink) checkNewer() error {
+	if st := k.store.db.State(); k.meta.Index < st.Index && k.meta.Term <= st.Term {
+		return fmt.Errorf("the snapshot is of entry %d in term %d, this member's state of entry %d in term %d", k.meta.Index, k.meta.Term, st.Index, st.Term)
+	}
+	return nil
 }
 
 // position is what the snapshot is filed under.

@@ -290,6 +290,21 @@ func TestBadSnapshotIsRefused(t *testing.T) {
 	}
 }
 
+func TestATableGoesBackOnlyToASnapshotOfALaterTerm(t *testing.T) {
+	a, b := newMember(t, alice), newMember(t, bob)
+	a.fill(5)
+	a.mustSnapshot()
+	b.fill(10)
+	before := b.db.State()
+	if _, err := b.receive(a, 5, before.Term); err == nil || b.db.State() != before {
+		t.Fatalf("entries that it has acknowledged are given up: %v", err)
+	}
+	b.mustInstall(a, 5, before.Term+1)
+	if st := b.db.State(); st.Index != 5 || st.Hash != a.db.State().Hash {
+		t.Errorf("its state is %+v", st)
+	}
+}
+
 // RecoverCluster restores the member's own snapshot as a plain stream.
 func TestRestoreFromAPlainStream(t *testing.T) {
 	a := newMember(t, alice)

@@ -29,7 +29,6 @@ const (
 	NotLeader    = "NOTLEADER"    // asked of a member that does not lead
 	NoLeader     = "CLUSTERDOWN"  // there is none, or this member knows of none
 	Invalid      = "INVALID"      // an argument that makes no sense
-	Unsettled    = "UNSETTLED"    // died in the middle of a restore: take the state of the others
 	Busy         = "BUSY"         // the same is under way already
 	NotBackup    = "NOTBACKUP"    // the file is no backup
 	Newer        = "NEWER"        // of a newer program than this one

@@ -22,7 +22,6 @@ const (
 	BootsFile      = "boots"           // numbers of the starts before, which the others know it by
 	CopiedFile     = "copied"          // why this folder is not the member's any more
 	QuarantineFile = "quarantine.json" // why the member serves nobody
-	RestoringFile  = "restoring"       // a restore has not reached the others yet
 	SetupFile      = "setup-token"     // lets the first administrator in
 	BallastFile    = "ballast"         // takes room, to be deleted when the disk is full
 	AddressFile    = "addresses.json"  // where the front doors listen; outlives a reset
@@ -35,7 +34,7 @@ const (
 
 // memberFiles are what makes a data folder a member's, the identity last.
 func memberFiles() []string {
-	return []string{Log, Table, Certificates, BootFile, BootsFile, CopiedFile, QuarantineFile, RestoringFile, SetupFile, IdentityFile}
+	return []string{Log, Table, Certificates, BootFile, BootsFile, CopiedFile, QuarantineFile, SetupFile, IdentityFile}
 }
 
 // Backups is where a data folder keeps what the command line has put aside

@@ -138,7 +138,7 @@ func (r *refusal) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, args *raf
 
 func TestRaftSendsItselfWhatWentAheadInVain(t *testing.T) {
 	r := &refusal{}
-	trans := New(func() error { return nil }, func(raft.ServerID) error { return nil }, r)
+	trans := New(willing(), r)
 	trans.Begin(place{term: 3})
 	w := &wire{}
 	w.ask(t, trans, 3, 6, 8, 6)

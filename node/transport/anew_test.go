@@ -36,14 +36,14 @@ func (r *restarted) RequestVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.R
 func TestAVoteIsNotLostWithTheConnectionsToAFormerProcess(t *testing.T) {
 	for _, err := range []error{io.EOF, wrapped{&net.OpError{Op: "read", Err: syscall.ECONNRESET}}, syscall.EPIPE} {
 		r := &restarted{kept: keptConnections, error: err}
-		trans := New(func() error { return nil }, func(raft.ServerID) error { return nil }, r)
+		trans := New(willing(), r)
 		var resp raft.RequestVoteResponse
 		if err := trans.RequestVote("f", "f@host:1", &raft.RequestVoteRequest{}, &resp); err != nil || !resp.Granted {
 			t.Errorf("after %v: granted %v, %v", r.error, resp.Granted, err)
 		}
 	}
 	refused := &restarted{kept: 9, error: errors.New("connection refused")}
-	trans := New(func() error { return nil }, func(raft.ServerID) error { return nil }, refused)
+	trans := New(willing(), refused)
 	if err := trans.RequestVote("f", "f@host:1", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse)); err == nil || refused.asked != 1 {
 		t.Errorf("who is not there was asked %d times: %v", refused.asked, err)
 	}

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"io"
 	"slices"
 	"time"
 
@@ -20,13 +19,10 @@ import (
 // next one.
 const awayLook = 50 * time.Millisecond
 
-// onceBack gives the error of a request to a follower, if there is one, when the
+// onceBack gives the error of a request to a follower when the
 // follower answers again, or when nothing is left to be sent to it: this member
 // has ceased to lead in the term, or the other one to be a member.
 func (t *Transport) onceBack(id raft.ServerID, target raft.ServerAddress, header raft.RPCHeader, term uint64, err error) error {
-	if err == nil {
-		return nil
-	}
 	since := t.Standing.Now()
 	away := func() bool { return t.sendsTo(id, term) && !t.Standing.heard(id, term, since) }
 	answered := make(chan struct{})
@@ -60,10 +56,4 @@ func (t *Transport) sendsTo(id raft.ServerID, term uint64) bool {
 	t.mu.Unlock()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
 		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
-}
-
-// InstallSnapshot is part of raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	err := t.Wire.InstallSnapshot(id, target, args, resp, data)
-	return t.onceBack(id, target, args.RPCHeader, args.Term, err)
 }

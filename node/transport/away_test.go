@@ -67,7 +67,7 @@ func TestRaftHearsOfAnAbsenceWhenItIsOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, o := &absent{missed: make(chan struct{})}, &office{}
-			trans := New(func() error { return nil }, func(raft.ServerID) error { return nil }, a)
+			trans := New(willing(), a)
 			trans.Begin(o)
 			told := make(chan error)
 			go func() {

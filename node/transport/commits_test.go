@@ -47,7 +47,7 @@ func (w *wire) next(t *testing.T) string {
 
 func newWire() (*wire, *Transport) {
 	w := &wire{sent: make(chan raft.AppendEntriesRequest, 16)}
-	return w, New(func() error { return nil }, func(raft.ServerID) error { return nil }, w)
+	return w, New(willing(), w)
 }
 
 func TestAFollowerHearsOfACommitAtOnce(t *testing.T) {
@@ -96,7 +96,7 @@ func TestWhatAnAppendSaidIsNotRepeated(t *testing.T) {
 
 // What a leader knows of a follower's log ends with its term.
 func TestWhatAFollowerAcknowledgedCountsForATerm(t *testing.T) {
-	tr := New(nil, nil, nil)
+	tr := New(Member{}, nil)
 	tr.peers["f"] = &follower{base: raft.AppendEntriesRequest{Term: 3}, matched: position{index: 9, term: 2}}
 	if got := tr.Acked("f", 3); got != 9 {
 		t.Errorf("in its term it is %d", got)

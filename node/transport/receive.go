@@ -24,7 +24,7 @@ func (t *Transport) receive() {
 				told = news.LeaderCommitIndex
 				t.pass(raft.RPC{Command: news, RespChan: make(chan raft.RPCResponse, 1)})
 			}
-			t.pass(rpc)
+			t.pass(t.watchInstall(rpc))
 		case <-t.ended:
 			return
 		}

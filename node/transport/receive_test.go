@@ -38,7 +38,7 @@ func TestAFollowerCarriesOutWhileItsDiskWrites(t *testing.T) {
 				leader.Connect(addr, own)
 				config := raft.DefaultConfig()
 				config.LocalID, config.LogOutput = "f", io.Discard
-				follower, err := raft.NewRaft(config, fsm, log, log, raft.NewInmemSnapshotStore(), New(nil, nil, own))
+				follower, err := raft.NewRaft(config, fsm, log, log, raft.NewInmemSnapshotStore(), New(Member{}, own))
 				must(t, err)
 
 				answered := make(chan error)

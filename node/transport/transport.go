@@ -5,10 +5,12 @@
 // not well: entries go out while this member's disk still writes them (ahead.go),
 // followers hear at once what is committed (commits.go, receive.go), connections that
 // have ended cost nothing (anew.go), nor do members that were away (away.go) and slow
-// lines (renewed.go), and a leader knows until when it has led for sure (standing.go).
+// lines (renewed.go), a leader knows until when it has led for sure (standing.go), and a
+// follower that has nothing in common with it is brought back (astray.go).
 package transport
 
 import (
+	"io"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,8 +21,7 @@ import (
 // does besides what each file of this package is about.
 type Transport struct {
 	Wire
-	serves func() error
-	meet   func(id raft.ServerID) error
+	member Member
 
 	Standing standing
 
@@ -36,6 +37,20 @@ type Transport struct {
 	raft      standpoint // nil: nothing is sent ahead of it
 	peers     map[raft.ServerID]*follower
 	committed position // the last that is worth telling
+}
+
+// Member is what a Transport asks of the member that it works for.
+type Member struct {
+	// Serves says whether the member may stand for election now, and Meet is called before
+	// another one is asked for its vote. An error of either keeps the request from being sent.
+	Serves func() error
+	Meet   func(id raft.ServerID) error
+	// Overtake has the leader of a term write a checkpoint in it, beyond the end of a follower's
+	// log if that can be reached, and remove the first entry of its own. It says whether
+	// that was done; it may take seconds.
+	Overtake func(term, end uint64) bool
+	// Installed is told of a snapshot that raft has taken over, before the sender is.
+	Installed func(index, term uint64)
 }
 
 // Wire is what raft asks of a *raft.NetworkTransport.
@@ -68,6 +83,8 @@ type follower struct {
 	told    uint64   // commit index that it was sent, or is being sent
 	telling bool
 
+	conflict conflict
+
 	// What goes to it ahead of raft, and what raft knows of it: ahead.go.
 	claimed   uint64      // the last entry that raft was told it has
 	end       uint64      // the last entry that it has, or is sent, or that waits; 0: it is not in step
@@ -76,32 +93,57 @@ type follower struct {
 	moved     *sync.Cond  // on Transport.mu: claimed, matched or appending is another
 }
 
-// New makes a Transport over w. serves says whether this member may stand for
-// election now; meet is called before another one is asked for its vote. An error of
-// either keeps the request from being sent.
-func New(serves func() error, meet func(raft.ServerID) error, w Wire) *Transport {
-	return &Transport{Wire: w, serves: serves, meet: meet, peers: map[raft.ServerID]*follower{}, received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{})}
+// New makes a member's Transport over w.
+func New(m Member, w Wire) *Transport {
+	return &Transport{Wire: w, member: m, peers: map[raft.ServerID]*follower{}, received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{})}
 }
 
 // AppendEntries is part of raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	n := len(args.Entries)
-	if args.PrevLogEntry == 0 && n == 0 { // a heartbeat
+	if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat
 		_, err := t.ask(id, target, args, resp)
 		return err
 	}
-	f := t.follower(id, target, args)
-	if n == 0 {
-		_, err := t.exchange(id, f, args, resp)
+	f := t.follower(id, target, args.RPCHeader, args.Term)
+	if t.turnsAway(&f.conflict, args, resp) {
+		return nil
+	}
+	if err := t.append(id, f, args, resp); err != nil {
 		return t.onceBack(id, target, args.RPCHeader, args.Term, err)
 	}
+	f.conflict.note(args, resp)
+	return nil
+}
+
+// append sends a request of raft's, unless its entries have gone ahead.
+func (t *Transport) append(id raft.ServerID, f *follower, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if len(args.Entries) == 0 {
+		_, err := t.exchange(id, f, args, resp)
+		return err
+	}
+	last := args.Entries[len(args.Entries)-1].Index
 	if t.claim(f, args) {
-		*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, LastLog: args.Entries[n-1].Index, Success: true}
+		*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, LastLog: last, Success: true}
 		return nil
 	}
 	taken, err := t.exchange(id, f, args, resp)
-	t.release(id, f, taken, args.Entries[n-1].Index)
-	return t.onceBack(id, target, args.RPCHeader, args.Term, err)
+	t.release(id, f, taken, last)
+	return err
+}
+
+// InstallSnapshot is part of raft.Transport.
+func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	c := &t.follower(id, target, args.RPCHeader, args.Term).conflict
+	if t.holdsBack(c, args) {
+		return errOvertaking
+	}
+	if err := t.Wire.InstallSnapshot(id, target, args, resp, data); err != nil {
+		return t.onceBack(id, target, args.RPCHeader, args.Term, err)
+	}
+	if resp.Success {
+		*c = conflict{}
+	}
+	return nil
 }
 
 // ask sends a request, and says whether the member has taken it from a leader
@@ -117,13 +159,16 @@ func (t *Transport) ask(id raft.ServerID, target raft.ServerAddress, args *raft.
 }
 
 // follower gives what is known of a member in the term of a request. A new
-// term begins with nothing.
-func (t *Transport) follower(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest) *follower {
+// term begins with nothing, and a late request of an earlier one takes nothing away.
+func (t *Transport) follower(id raft.ServerID, target raft.ServerAddress, header raft.RPCHeader, term uint64) *follower {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f := t.peers[id]
-	if f == nil || f.base.Term != args.Term {
-		f = &follower{base: raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}, moved: sync.NewCond(&t.mu)}
+	known := t.peers[id]
+	f := known
+	if f == nil || f.base.Term != term {
+		f = &follower{base: raft.AppendEntriesRequest{RPCHeader: header, Term: term}, moved: sync.NewCond(&t.mu)}
+	}
+	if known == nil || known.base.Term < term {
 		t.peers[id] = f
 	}
 	f.target = target

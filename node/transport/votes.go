@@ -13,10 +13,10 @@ const heirTimeout = time.Second
 // RequestVote is part of raft.Transport. A member in quarantine asks nobody
 // for a vote: whoever leads must have the group's state.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.serves(); err != nil {
+	if err := t.member.Serves(); err != nil {
 		return err
 	}
-	if err := t.meet(id); err != nil {
+	if err := t.member.Meet(id); err != nil {
 		return err
 	}
 	return anew(func() error { return t.Wire.RequestVote(id, target, args, resp) })
@@ -24,10 +24,10 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 
 // RequestPreVote is part of raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.serves(); err != nil {
+	if err := t.member.Serves(); err != nil {
 		return err
 	}
-	if err := t.meet(id); err != nil {
+	if err := t.member.Meet(id); err != nil {
 		return err
 	}
 	return anew(func() error { return t.Wire.RequestPreVote(id, target, args, resp) })

@@ -156,7 +156,7 @@ func (g *group) refuses(m *machine, willing bool) (why string, err error) {
 			return "", err
 		}
 		for line := range strings.Lines(string(log[at.Size():])) {
-			for _, code := range []string{"COPIED ", "DAMAGED ", "UNSETTLED "} {
+			for _, code := range []string{"COPIED ", "DAMAGED "} {
 				if strings.Contains(line, code) {
 					m.kill()
 					return strings.TrimSpace(line), nil

@@ -1,13 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -55,7 +57,7 @@ func (b *battery) restore(s saved, rng *rand.Rand, prefix, dir string, before []
 	defer stop()
 	over := make(chan struct{})
 	go func() { work(ctx, load.workload, load.workers); close(over) }()
-	for _, m := range g.machines { // who dies in the middle does not start again
+	for _, m := range g.machines { // who has a state that the group has not taken may end when he is given the group's
 		m.mayEnd(1)
 		defer m.mayEnd(-1)
 	}
@@ -63,14 +65,21 @@ func (b *battery) restore(s saved, rng *rand.Rand, prefix, dir string, before []
 	kind := duringRestore[rng.IntN(len(duringRestore))]
 	f := fault{Kind: kind, Target: rng.IntN(4) - 1, Other: rng.IntN(2), Lasts: time.Duration(300+rng.IntN(4000)) * time.Millisecond}
 	after := time.Duration(rng.IntN(1000)) * time.Millisecond
+	m := g.machines[rng.IntN(3)]
+	due := func() { time.Sleep(after) }
+	if at, err := os.Stat(m.log.Name()); err == nil && rng.IntN(2) == 0 { // when it alone has the new state: chance seldom hits that
+		f.Target, due = m.index, func() {
+			m.awaitLine("replacing the group's state by a backup", at.Size())
+			time.Sleep(after / 20)
+		}
+	}
 	go func() {
 		defer close(faults)
-		if time.Sleep(after); kind != "" {
+		if due(); kind != "" {
 			g.happen(f, f.Lasts, t)
 		}
 	}()
 	began := now()
-	m := g.machines[rng.IntN(3)]
 	t.sayf("the group is put back to the backup, by %s", m.name)
 	err := g.putBack(m, s.file)
 	<-faults
@@ -123,26 +132,28 @@ func (g *group) putBack(m *machine, file string) error {
 	return err
 }
 
-// allBack starts who was killed during a restore. Who died in the middle of his own says
-// that he cannot, and is replaced.
+// allBack starts who was killed during a restore.
 func (g *group) allBack(t *timeline) error {
 	for _, m := range g.machines {
-		id := m.id()
 		why, err := g.refuses(m, true)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case why == "":
-			continue
-		case !strings.Contains(why, "UNSETTLED "):
-			return fmt.Errorf("%s does not start after a restore: %s", m.name, why)
 		}
-		t.sayf("    %s says %q", m.name, why)
-		if err := errors.Join(g.takeOut(m, id), g.renew(m)); err != nil {
-			return err
+		if why != "" {
+			return fmt.Errorf("%s does not start after a restore: %s", m.name, why)
 		}
 	}
 	return g.restoreMembers(t)
+}
+
+// awaitLine waits, for a while, until a node's log has a text behind a place.
+func (m *machine) awaitLine(text string, from int64) {
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		rest, _ := io.ReadAll(io.NewSectionReader(m.log, from, 1<<20)) // what cannot be read only makes the fault late
+		if bytes.Contains(rest, []byte(text)) {
+			return
+		}
+	}
 }
 
 // checkAfter judges a list that was written while the group was put back. It did not

@@ -201,14 +201,42 @@ func TestMembersWithARestoreThatTheGroupHasNotTakenGetTheGroupsState(t *testing.
 	}
 }
 
-// The backup of a group that has written more is filed under an index that this one will
-// not come to for long.
+// backupAfter is one of x, from another group that has written so many entries. A restore files it
+// under an index behind these.
+func backupAfter(t *testing.T, entries int) []byte {
+	t.Helper()
+	g := form(t, 1, renewing)
+	for range entries {
+		g.members[0].raft.Barrier(0)
+	}
+	return g.backupOfX()
+}
+
+func TestAMemberThatIsAstrayIsNotTakenForDamaged(t *testing.T) {
+	t.Parallel()
+	b := formBrokenRestore(t, 3, func(*Options) {})
+	b.giveUp(backupAfter(t, 60))
+	m := b.members[b.astray[0]]
+	for b.other.Applied() < m.Applied() {
+		b.fill(b.other, 1)
+	}
+	compared := func() (n uint64) {
+		for _, o := range b.members {
+			n += o.metrics.comparisons.Get()
+		}
+		return n
+	}
+	before := compared()
+	b.wait("two comparisons", func() bool { return compared() > before+2 })
+	if q := m.Quarantined(); q != nil {
+		t.Fatal(q.Reason)
+	}
+	b.island.lose(0, 0)
+	b.allHave("later")
+}
+
 func TestAMemberThatIsFarAheadByARestoreIsNotReadFromAndComesBack(t *testing.T) {
 	t.Parallel()
-	busy := form(t, 1, renewing)
-	for range overtakeMost + 200 {
-		busy.members[0].raft.Barrier(0)
-	}
 	ended := make(chan error, 1)
 	b := formBrokenRestore(t, 3, func(o *Options) {
 		o.Fatal = func(err error) {
@@ -218,7 +246,7 @@ func TestAMemberThatIsFarAheadByARestoreIsNotReadFromAndComesBack(t *testing.T) 
 			}
 		}
 	})
-	b.giveUp(busy.backupOfX())
+	b.giveUp(backupAfter(t, overtakeMost+200))
 	m := b.members[b.astray[0]]
 	b.wait("the member to know the leader", func() bool { return m.routes.get().leader != "" })
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)

@@ -29,8 +29,6 @@ var breaks = map[string]patch{
 		"_, err = f.WriteAt(b[from:], int64(from))\n", ""},
 	"missed": {"who may have missed messages stays connected", "resp/pubsub_others.go",
 		"if n := s.pubsub.disconnect(messages); n > 0 {", "if n := 0; messages != nil && n > 0 {"},
-	"astray": {"who has a restore that the group has not taken is left to raft", "node/transport/astray.go",
-		"if !fromTheBeginning && c.entries < conflictsMost {", "if true {"},
 	"capacity": {"a transfer does not look whether the agent has room", "core/chat_transfer.go",
 		"case !a.eligible():", "case false:"},
 }

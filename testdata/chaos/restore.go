@@ -89,6 +89,13 @@ func (b *battery) restore(s saved, rng *rand.Rand, prefix, dir string, before []
 	if e := g.allBack(t); e != nil {
 		return e
 	}
+	w := newWorker(&b.ids, 1, g.machines, &history{}, b.pace)
+	defer w.hangUp()
+	for at := range g.machines { // another restore would bring back who has been left behind
+		if _, e := w.surelyAt(at, op{Key: prefix, Do: "write"}, []string{"SET", prefix, "all are back"}); e != nil {
+			return e
+		}
+	}
 	for end := time.Now().Add(forWhole); err != nil; {
 		m = g.machines[(m.index+1)%3]
 		if err = g.putBack(m, s.file); err != nil && time.Now().After(end) {
@@ -102,8 +109,7 @@ func (b *battery) restore(s saved, rng *rand.Rand, prefix, dir string, before []
 	if err := g.whole(forWhole); err != nil {
 		return err
 	}
-	w := newWorker(&b.ids, 1, g.machines, load.history, b.pace)
-	defer w.hangUp()
+	w.hist = load.history
 	err = errors.Join(load.settle(w), load.history.write(dir, "after"))
 	if err != nil {
 		return err
@@ -113,8 +119,8 @@ func (b *battery) restore(s saved, rng *rand.Rand, prefix, dir string, before []
 	}
 	w.hist = &history{}
 	for key, of := range byKey(before) {
-		for w.at = range g.machines {
-			o, err := w.surely(op{Key: key, Do: "read"}, []string{"LRANGE", key, "0", "-1"})
+		for at := range g.machines {
+			o, err := w.surelyAt(at, op{Key: key, Do: "read"}, []string{"LRANGE", key, "0", "-1"})
 			if err != nil {
 				return err
 			}

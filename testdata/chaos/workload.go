@@ -92,6 +92,18 @@ func (w *worker) surely(o op, commands ...[]string) (op, error) {
 	}
 }
 
+// surelyAt is surely, by one node.
+func (w *worker) surelyAt(at int, o op, commands ...[]string) (op, error) {
+	for end := time.Now().Add(forWhole); ; {
+		w.at = at
+		if o := w.call(o, commands...); o.How == done && o.Node == w.nodes[at].name {
+			return o, nil
+		} else if time.Now().After(end) {
+			return o, fmt.Errorf("no answer from %s, although nothing fails any more: %s", w.nodes[at].name, o)
+		}
+	}
+}
+
 func (w *worker) hangUp() {
 	for _, c := range w.conns {
 		c.close()

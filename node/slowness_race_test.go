@@ -1,0 +1,7 @@
+//go:build race
+
+package node
+
+// With the race detector a handshake or a snapshot on a busy machine takes longer than
+// a test's leader would wait, and groups would do little else than elect.
+const slowness = 3

@@ -217,10 +217,12 @@ func TestDatabasesAgreeWithTheModel(t *testing.T) {
 			tx.Select(uint8(db))
 			got := map[string]string{}
 			for next, more := uint64(0), true; more; more = next != 0 {
-				next = tx.Scan(next, 1, func(key []byte, _ keyspace.Type) {
+				var keys [][]byte
+				keys, next = tx.Scan(next, 1, anyKey)
+				for _, key := range keys {
 					v, _, _ := tx.Get(key)
 					got[string(key)] = string(v)
-				})
+				}
 			}
 			if !maps.Equal(got, want) {
 				t.Fatalf("database %d has %v, want %v", db, got, want)

@@ -2,6 +2,7 @@ package keyspace_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -268,6 +269,54 @@ func TestAReaderForgetsWhatItHasRead(t *testing.T) {
 	}
 }
 
+func anyKey([]byte) bool { return true }
+
+// Keys that wait to be swept are known by the index of times, or, if they are many, by a look at each.
+func TestAScanLeavesOutWhatHasExpired(t *testing.T) {
+	for _, expiring := range []int{0, 3, 200} {
+		s := &keyspacetest.State{Now: 1000}
+		want := map[string]bool{}
+		if err := s.Write(func(tx *keyspace.Tx) error {
+			for i := range 300 {
+				key := fmt.Appendf(nil, "key:%d", i)
+				if _, err := tx.HSet(key, b("f"), b("v")); err != nil {
+					return err
+				}
+				at := int64(3000)
+				if i < expiring {
+					at = 2000
+				} else {
+					want[string(key)] = true
+				}
+				if i%2 == 0 {
+					tx.SetExpire(key, at)
+				} else {
+					if _, err := tx.HExpire(key, [][]byte{b("f")}, func(int64) (int64, bool) { return at, true }); err != nil {
+						return err
+					}
+				}
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		s.Now = 2000
+		for _, count := range []int{1, 10, 1000} {
+			got := map[string]bool{}
+			for cursor, more := uint64(0), true; more; more = cursor != 0 {
+				var keys [][]byte
+				keys, cursor = s.Read().Scan(cursor, count, anyKey)
+				for _, key := range keys {
+					got[string(key)] = true
+				}
+			}
+			if !maps.Equal(got, want) {
+				t.Errorf("%d of 300 have expired, and a scan by %d finds %d", expiring, count, len(got))
+			}
+		}
+	}
+}
+
 func TestAScanThatOthersWriteInto(t *testing.T) {
 	s := &keyspacetest.State{Now: 1000}
 	for i := range 500 {
@@ -278,7 +327,11 @@ func TestAScanThatOthersWriteInto(t *testing.T) {
 	seen := map[string]int{}
 	cursor, steps := uint64(0), 0
 	for {
-		cursor = s.Read().Scan(cursor, 10, func(key []byte, _ keyspace.Type) { seen[string(key)]++ })
+		var keys [][]byte
+		keys, cursor = s.Read().Scan(cursor, 10, anyKey)
+		for _, key := range keys {
+			seen[string(key)]++
+		}
 		steps++
 		if cursor == 0 {
 			break

@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"math/rand/v2"
 	"slices"
@@ -161,36 +160,62 @@ func (t *Tx) eachIn(slot int, from, to []byte, fn func(key []byte, typ Type) boo
 	return more
 }
 
-// Scan walks part of the keys of the database in scan order: count keys or a
-// few more, from a cursor (0: the start). It gives the cursor to go on with, 0
-// at the end. A key that exists during a whole scan is seen, and once.
-func (t *Tx) Scan(cursor uint64, count int, fn func(key []byte, typ Type)) (next uint64) {
-	type found struct {
-		slot int
-		key  []byte
-	}
-	var all []found
+// Scan walks part of the keys of the database: count keys or a few more, from a cursor
+// (0: the start). It gives those that wanted takes, in no order, and the cursor to go on
+// with, 0 at the end. A key that exists during a whole scan is seen, and once. wanted may be
+// asked about keys that do not exist, or are not given now; it must not write.
+//
+// The names stand side by side in scan order, the keys themselves all over the table. So no key is
+// looked at unless it may have expired.
+func (t *Tx) Scan(cursor uint64, count int, wanted func(key []byte) bool) (keys [][]byte, next uint64) {
 	for _, slot := range t.slots() {
 		if t.rows.Room(slot).Keys == 0 {
 			continue
 		}
+		var found [][]byte
 		upTo := t.scanRows(t.roomPrefix(nil, rowScan, slot), cursor, count, func(key, _ []byte) {
-			all = append(all, found{slot, key})
+			if wanted(key) {
+				found = append(found, key)
+			}
 		})
+		keys = append(keys, t.withoutExpired(slot, found)...)
 		if next == 0 || (upTo != 0 && upTo < next) {
 			next = upTo // where the nearest of the walks ended
 		}
 	}
-	slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(place(a.key), place(b.key)) })
-	for _, f := range all {
-		if next != 0 && place(f.key) >= next {
-			continue
-		}
-		if o := t.peek(f.slot, f.key); o.typ != None && !t.expired(&o) {
-			fn(f.key, o.typ)
-		}
+	return slices.DeleteFunc(keys, func(key []byte) bool { return next != 0 && place(key) >= next }), next
+}
+
+// withoutExpired removes from keys of a slot those whose time has come. As a rule few keys
+// wait to be swept, and the index of times names them for less than a look at each of these costs.
+func (t *Tx) withoutExpired(slot int, keys [][]byte) [][]byte {
+	if len(keys) == 0 {
+		return nil
 	}
-	return next
+	most := dueForALook * len(keys)
+	due := t.dueKeys(rowExpiry, slot, most)
+	if len(due) == most {
+		return slices.DeleteFunc(keys, func(key []byte) bool {
+			o := t.peek(slot, key)
+			return t.expired(&o)
+		})
+	}
+	slices.SortFunc(due, bytes.Compare)
+	return slices.DeleteFunc(keys, func(key []byte) bool {
+		_, is := slices.BinarySearchFunc(due, key, bytes.Compare)
+		return is
+	})
+}
+
+// dueForALook is how many rows of the index of times are read in the time of a look at one key.
+const dueForALook = 4
+
+// TypeInPassing is Type for walks over many keys: it keeps nothing, and counts as no use of the key.
+func (t *Tx) TypeInPassing(key []byte) Type {
+	if o := t.peek(slotOf(t.db, key), key); !t.expired(&o) {
+		return o.typ
+	}
+	return None
 }
 
 // peek reads a key's object past the cache, for walks over many keys.

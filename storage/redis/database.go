@@ -110,11 +110,12 @@ func AverageTTL(tx *keyspace.Tx, r *rand.Rand) int64 {
 		}
 	}
 	for range 4 {
-		tx.Scan(r.Uint64()>>16, 8, func(key []byte, _ keyspace.Type) {
+		keys, _ := tx.Scan(r.Uint64()>>16, 8, Listed)
+		for _, key := range keys {
 			if at, ok := tx.ExpireAt(key); ok {
 				add(key, at)
 			}
-		})
+		}
 	}
 	if n == 0 {
 		tx.FirstExpiries(64, add)

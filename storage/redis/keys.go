@@ -302,12 +302,13 @@ func scan(c *command.Call, args [][]byte) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
-	var items command.Pack
-	next := c.Scan(cursor, o.count, func(key []byte, t keyspace.Type) {
-		if listed(key, o.pattern) && (o.typeName == "" || o.typeName == t.String()) && o.match(c, key) {
-			items.Bulk(key)
-		}
+	keys, next := c.Scan(cursor, o.count, func(key []byte) bool {
+		return listed(key, o.pattern) && o.match(c, key) && (o.typeName == "" || o.typeName == c.TypeInPassing(key).String())
 	})
+	var items command.Pack
+	for _, key := range keys {
+		items.Bulk(key)
+	}
 	return scanReply(next, &items, nil)
 }
 

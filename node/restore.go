@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -215,9 +214,6 @@ func bringGroup(from, to *keyspace.Tx) error {
 	for _, tx := range []*keyspace.Tx{from, to} {
 		for _, prefix := range groupPrefixes {
 			tx.EachKey([]byte(prefix), func(key []byte, _ keyspace.Type) bool {
-				if !strings.HasPrefix(string(key), prefix) {
-					return false
-				}
 				keys = append(keys, string(key))
 				return true
 			})

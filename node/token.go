@@ -145,12 +145,8 @@ func (n *Node) Tokens(ctx context.Context) ([]Token, error) {
 	err := n.Walk(func(tx *keyspace.Tx) error {
 		var err error
 		tx.EachKey([]byte(tokenKey), func(key []byte, _ keyspace.Type) bool {
-			id, ok := strings.CutPrefix(string(key), tokenKey)
-			if !ok {
-				return false
-			}
 			var t Token
-			if t, _, err = readToken(tx, id); err != nil {
+			if t, _, err = readToken(tx, string(key[len(tokenKey):])); err != nil {
 				return false
 			}
 			out = append(out, t)

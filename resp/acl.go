@@ -87,9 +87,6 @@ func (s *Server) loadACL(self *session) {
 		tx.Select(0)
 		var names [][]byte
 		tx.EachKey([]byte(aclPrefix), func(key []byte, typ keyspace.Type) bool {
-			if !bytes.HasPrefix(key, []byte(aclPrefix)) {
-				return false
-			}
 			if typ == keyspace.String {
 				names = append(names, bytes.Clone(key[len(aclPrefix):]))
 			}

@@ -412,6 +412,20 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 	}
 }
 
+// PendingSpan gives the lowest and the highest id of the pending entries, if there are any.
+func (g *StreamGroup) PendingSpan() (first, last StreamID) {
+	prefix := g.row(nil, kindPending)
+	one := func(id *StreamID) func(k, _ []byte) bool {
+		return func(k, _ []byte) bool {
+			*id = readStreamID(k[len(k)-16:])
+			return false
+		}
+	}
+	g.t.rows.Ascend(prefix, storage.EndOf(prefix), one(&first))
+	g.t.rows.Descend(prefix, storage.EndOf(prefix), one(&last))
+	return first, last
+}
+
 // EachConsumer walks the stored consumers in order of their names.
 func (g *StreamGroup) EachConsumer(fn func(c Consumer) bool) {
 	prefix := g.row(nil, kindConsumer)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -95,6 +96,13 @@ func TestTheDomainsKeysStayWhereTheyAre(t *testing.T) {
 	}
 	if got := names(0); !slices.IsSorted(got) || len(got) != 9 {
 		t.Fatalf("the keys are %q, want 9 in order", got)
+	}
+	for _, prefix := range []string{"a", "agent", "agent:", "agent;", "b", "chat:1", "chat:12", "s", "site:", "v", "z", "\xff"} {
+		var got []string
+		s.Read().EachKey(b(prefix), func(key []byte, _ keyspace.Type) bool { got = append(got, string(key)); return true })
+		if want := slices.DeleteFunc(names(0), func(k string) bool { return !strings.HasPrefix(k, prefix) }); !slices.Equal(got, want) {
+			t.Errorf("the keys that begin with %q are %q, want %q", prefix, got, want)
+		}
 	}
 	must(t, s, func(tx *keyspace.Tx) error { tx.SwapDB(2, 0); return nil })
 	want := []string{"agent:", "chat:1", "secret:x", "site:shop", "visitor:1"}

@@ -107,27 +107,26 @@ func (t *Tx) KeyCount() (keys, expires int64) {
 	return keys, expires
 }
 
-// EachKey walks the keys of the database in order of their bytes, starting
-// above after (nil: from the first), until fn returns false.
-func (t *Tx) EachKey(after []byte, fn func(key []byte, typ Type) bool) {
-	from := []byte{}
-	if after != nil {
-		from = append(append(from, after...), 0)
-	}
+// EachKey walks the keys of the database that begin with a prefix (nil: all), in order
+// of their bytes, until fn returns false. It passes no others.
+func (t *Tx) EachKey(prefix []byte, fn func(key []byte, typ Type) bool) {
+	from, to := prefix, storage.EndOf(prefix)
 	if t.db != 0 {
-		t.eachIn(int(t.db), from, nil, fn)
+		t.eachIn(int(t.db), from, to, fn)
 		return
 	}
 	// The domain's keys are in a room of their own: by turns.
 	for _, p := range ReservedPrefixes {
-		begin, end := []byte(p), []byte(p)
-		end[len(end)-1]++
 		for _, part := range []struct {
 			slot int
 			to   []byte
-		}{{0, begin}, {reservedSlot, end}} {
+		}{{0, []byte(p)}, {reservedSlot, storage.EndOf([]byte(p))}} {
 			if bytes.Compare(from, part.to) >= 0 {
 				continue
+			}
+			if to != nil && bytes.Compare(to, part.to) <= 0 {
+				t.eachIn(part.slot, from, to, fn)
+				return
 			}
 			if !t.eachIn(part.slot, from, part.to, fn) {
 				return
@@ -135,7 +134,7 @@ func (t *Tx) EachKey(after []byte, fn func(key []byte, typ Type) bool) {
 			from = part.to
 		}
 	}
-	t.eachIn(0, from, nil, fn)
+	t.eachIn(0, from, to, fn)
 }
 
 // eachIn walks the keys of a slot with from <= key < to; a nil to has no end.

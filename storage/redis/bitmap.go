@@ -2,6 +2,7 @@ package redis
 
 import (
 	"crypto/subtle"
+	"encoding/binary"
 	"math/bits"
 	"strings"
 
@@ -107,14 +108,36 @@ func bitUnit(arg []byte) (byBit bool, err error) {
 	return is(arg, "BIT"), nil
 }
 
+// pieceBits is how much of a string is looked at at a time: a long one is not put together
+// for that, and a search ends where it finds.
+const pieceBits = 64 << 10 * 8
+
+// eachPiece walks the bits of a string from one offset up to another, which is within it, until fn
+// returns false. fn is given bytes, the offset of their first bit in the string, and which of their bits are meant.
+func eachPiece(c *command.Call, key []byte, from, to int64, fn func(v []byte, base, from, to int64) bool) error {
+	for from < to {
+		base, end := from&^7, min(to, from-from%pieceBits+pieceBits)
+		v, err := c.GetRange(key, base>>3, (end-base+7)>>3)
+		if err != nil || !fn(v, base, from-base, end-base) {
+			return err
+		}
+		from = end
+	}
+	return nil
+}
+
 func bitcount(c *command.Call, args [][]byte) (command.Reply, error) {
 	size, had, err := c.StrLen(args[1])
 	if err != nil || !had {
 		return command.Int(0), err
 	}
 	count := func(from, to int64) (command.Reply, error) {
-		v, err := c.GetRange(args[1], from>>3, (to+7)>>3-from>>3)
-		return command.Int(countBits(v, from&7, from&7+to-from)), err
+		n := int64(0)
+		err := eachPiece(c, args[1], from, to, func(v []byte, _, from, to int64) bool {
+			n += countBits(v, from, to)
+			return true
+		})
+		return command.Int(n), err
 	}
 	switch len(args) {
 	case 2:
@@ -163,7 +186,10 @@ func countBits(v []byte, from, to int64) (n int64) {
 	for ; to > from && to&7 != 0; to-- {
 		n += bitAt(v, to-1)
 	}
-	for _, b := range v[from>>3 : to>>3] {
+	for v = v[from>>3 : to>>3]; len(v) >= 8; v = v[8:] {
+		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(v)))
+	}
+	for _, b := range v {
 		n += int64(bits.OnesCount8(b))
 	}
 	return n
@@ -177,24 +203,29 @@ func bitpos(c *command.Call, args [][]byte) (command.Reply, error) {
 	if bit&^1 != 0 {
 		return command.Reply{}, command.Errorf("ERR", "The bit argument must be 1 or 0.")
 	}
-	v, had, err := c.Get(args[1])
+	size, had, err := c.StrLen(args[1])
 	if err != nil {
 		return command.Reply{}, err
 	}
 	if !had {
 		return command.Int(-bit), nil // as if it were zeros without end
 	}
-	from, to, err := bitRange(args, int64(len(v)))
+	from, to, err := bitRange(args, size)
 	if err != nil || from >= to {
 		return command.Int(-1), err
 	}
-	if at := findBit(v, from, to, bit); at >= 0 {
-		return command.Int(at), nil
-	}
+	found := int64(-1)
 	if bit == 0 && len(args) < 5 {
-		return command.Int(int64(len(v)) * 8), nil // the first zero behind the string
+		found = size * 8 // the first zero behind the string
 	}
-	return command.Int(-1), nil
+	err = eachPiece(c, args[1], from, to, func(v []byte, base, from, to int64) bool {
+		at := findBit(v, from, to, bit)
+		if at >= 0 {
+			found = base + at
+		}
+		return at < 0
+	})
+	return command.Int(found), err
 }
 
 // bitRange reads BITPOS's "[start [end [unit]]]" as offsets of bits.
@@ -234,13 +265,10 @@ func bitRange(args [][]byte, size int64) (from, to int64, err error) {
 }
 
 func findBit(v []byte, from, to, bit int64) int64 {
-	skip := byte(0)
-	if bit == 0 {
-		skip = 0xff
-	}
+	without := uint64(bit - 1) // 64 bits of which none is the one
 	for at := from; at < to; {
-		if at&7 == 0 && to-at >= 8 && v[at>>3] == skip {
-			at += 8
+		if at&7 == 0 && to-at >= 64 && binary.LittleEndian.Uint64(v[at>>3:]) == without {
+			at += 64
 			continue
 		}
 		if bitAt(v, at) == bit {

@@ -1,7 +1,12 @@
 package redis_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"runtime"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -32,4 +37,32 @@ func TestBitopTakesOneStringAfterTheOther(t *testing.T) {
 		BITOP OR to short k short => 8000001
 		BITCOUNT to => 2
 	`)
+}
+
+// A long string is counted and searched piece by piece.
+func TestBitsAreFoundAndCountedAcrossPieces(t *testing.T) {
+	const piece, size = 64 << 10 * 8, 3*64<<10*8 + 40
+	r := rand.New(rand.NewPCG(3, 3))
+	near := func() int { return min(max(r.IntN(4)*piece+r.IntN(160)-80, 0), size-1) }
+	for bit, others := range []string{"\xff", "\x00"} {
+		o := newOurs()
+		o.do("SET", "k", strings.Repeat(others, size/8))
+		var places []int
+		for range 8 {
+			places = append(places, near())
+			o.do("SETBIT", "k", strconv.Itoa(places[len(places)-1]), strconv.Itoa(bit))
+		}
+		slices.Sort(places)
+		places = slices.Compact(places)
+		for range 300 {
+			from, to := near(), near()
+			from, to = min(from, to), max(from, to)
+			within := slices.DeleteFunc(slices.Clone(places), func(at int) bool { return at < from || at > to })
+			first, ones := append(within, -1)[0], len(within)
+			if bit == 0 {
+				ones = to - from + 1 - ones
+			}
+			play(t, o, fmt.Sprintf("BITPOS k %d %d %d BIT => %d\nBITCOUNT k %d %d BIT => %d", bit, from, to, first, from, to, ones))
+		}
+	}
 }

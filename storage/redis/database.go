@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"math/rand/v2"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -43,23 +42,12 @@ func holdsReserved(c *command.Call, db uint8) bool {
 	defer c.Select(home)
 	for _, p := range ReservedPrefixes {
 		found := false
-		eachOf(c.Tx, p, func([]byte) bool { found = true; return false })
+		c.EachKey([]byte(p), func([]byte, keyspace.Type) bool { found = true; return false })
 		if found {
 			return true
 		}
 	}
 	return false
-}
-
-// eachOf walks the keys of the database that begin with a reserved prefix,
-// until fn returns false.
-func eachOf(tx *keyspace.Tx, prefix string, fn func(key []byte) bool) {
-	if key := []byte(prefix); tx.Type(key) != keyspace.None && !fn(key) {
-		return
-	}
-	tx.EachKey([]byte(prefix), func(key []byte, _ keyspace.Type) bool {
-		return bytes.HasPrefix(key, []byte(prefix)) && fn(key)
-	})
 }
 
 // flush removes the keys that clients can write: those of the domain stay.
@@ -88,7 +76,7 @@ func Count(tx *keyspace.Tx) (keys, expires int64) {
 	keys, expires = tx.KeyCount()
 	if tx.DB() == 0 {
 		for _, p := range unlistedPrefixes {
-			eachOf(tx, p, func(key []byte) bool {
+			tx.EachKey([]byte(p), func(key []byte, _ keyspace.Type) bool {
 				keys--
 				if _, ok := tx.ExpireAt(key); ok {
 					expires--

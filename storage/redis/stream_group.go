@@ -268,15 +268,7 @@ func pendingSummary(g *keyspace.StreamGroup) command.Reply {
 	if g.Pending() == 0 {
 		return command.Array(command.Int(0), command.Null(), command.Null(), command.NullArray())
 	}
-	var first, last keyspace.StreamID
-	seen := false
-	g.EachPending(nil, keyspace.StreamID{}, keyspace.MaxStreamID, func(p keyspace.Pending) bool {
-		if !seen {
-			first, seen = p.ID, true
-		}
-		last = p.ID
-		return true
-	})
+	first, last := g.PendingSpan()
 	who := []command.Reply{}
 	g.EachConsumer(func(c keyspace.Consumer) bool {
 		if c.Pending > 0 {

@@ -1,6 +1,10 @@
 package redis_test
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -45,6 +49,73 @@ func TestReadsThatWorkLongOnFewRowsAreNotShort(t *testing.T) {
 		})
 		if done != short {
 			t.Errorf("%.40s: done %v", line, done)
+		}
+	}
+}
+
+// What an SRE or a monitor asks of a large database must not take its time from the size.
+func TestQuestionsAboutAPartLookAtThatPart(t *testing.T) {
+	o := newOurs()
+	const many = 5000
+	r := rand.New(rand.NewPCG(1, 1))
+	for i := range many {
+		n := strconv.Itoa(i)
+		o.do("SET", "key:"+n, "v")
+		o.do("XADD", "stream", "*", "n", n)
+		o.do("GEOADD", "places", fmt.Sprint(10+4*r.Float64()), fmt.Sprint(48+4*r.Float64()), n)
+	}
+	o.do("XGROUP", "CREATE", "stream", "g", "0")
+	o.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">")
+	o.do("SETBIT", "bits", "800000000", "1")
+	o.do("SETBIT", "bits", "77", "1")
+	for line, rows := range map[string]int{
+		"KEYS key:123*":         20,
+		"KEYS key:12[34]?":      200,
+		"KEYS stream":           10,
+		"SCAN 0 COUNT 100":      110,
+		"XPENDING stream g":     10,
+		"BITPOS bits 1":         1000,
+		"BITPOS bits 1 -100 -1": 10,
+		"GEOSEARCH places FROMLONLAT 12 50 BYRADIUS 100 km COUNT 10 ANY": 100,
+	} {
+		args, tx := command.New(strings.Fields(line)...), o.state.Read()
+		if !tx.Within(rows, func() {
+			if _, err := o.table.Find(args[0]).Run(&command.Call{Tx: tx, Rand: o.rand}, args); err != nil {
+				t.Errorf("%s: %v", line, err)
+			}
+		}) {
+			t.Errorf("%s looks at more than %d rows", line, rows)
+		}
+	}
+}
+
+// KEYS goes to the beginning that a pattern has; SCAN compares every name with it.
+func TestKeysFindsWhatAScanFinds(t *testing.T) {
+	o := newOurs()
+	r := rand.New(rand.NewPCG(2, 2))
+	word := func(most int) string {
+		const letters = "ab*?[]\\^\xff"
+		w := make([]byte, 1+r.IntN(most))
+		for i := range w {
+			w[i] = letters[r.IntN(len(letters))]
+		}
+		return string(w)
+	}
+	for range 300 {
+		o.do("SET", word(3), "v")
+	}
+	names := func(r command.Reply) []string {
+		var all []string
+		for _, e := range r.Elems {
+			all = append(all, e.Text())
+		}
+		slices.Sort(all)
+		return all
+	}
+	for range 2000 {
+		pattern := word(4)
+		if got, want := names(o.do("KEYS", pattern)), names(o.do("SCAN", "0", "COUNT", "1000", "MATCH", pattern).Elems[1]); !slices.Equal(got, want) {
+			t.Fatalf("KEYS %q gives %q, SCAN %q", pattern, got, want)
 		}
 	}
 }

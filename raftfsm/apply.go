@@ -237,6 +237,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	mark, hash := x.batch.Mark(), f.state.Hash
 	f.call.Op = op
 	x.tx.Forget()
+	x.tx.Answering(!write)
 	x.tx.Select(spec.Database(x.db))
 	// Each command has its own sequence: what one draws does not depend on
 	// whether those before it ran.

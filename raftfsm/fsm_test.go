@@ -393,3 +393,38 @@ func TestApplyAnswersNil(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+// A read in a transaction that writes stops the state machine, so it must not walk a large sorted set each
+// time. A write does: what is counted differs between nodes.
+func TestReadsInTheLogHaveALargeSetCounted(t *testing.T) {
+	m := newMember(t, alice)
+	add := []string{"ZADD", "board"}
+	for i := range 5000 {
+		add = append(add, strconv.Itoa(i), "player"+strconv.Itoa(i))
+	}
+	m.apply(entry(1, request(alice, 1, 1, cmd(add...))))
+	counted := func() (short bool) {
+		err := m.db.View(func(r storage.Reader, s storage.State) error {
+			c := readCall(r, s)
+			short = c.Within(300, func() { _, _, _ = c.ZRank([]byte("board"), []byte("player2500"), false) })
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return short
+	}
+	store := cmd("ZRANGESTORE", "middle", "board", "2500", "2509")
+	m.apply(entry(2, request(alice, 1, 2, store, store, store)))
+	if counted() {
+		t.Error("a write has had the set counted")
+	}
+	rank := cmd("ZRANK", "board", "player2500")
+	m.apply(entry(3, request(alice, 1, 3, cmd("ZREM", "board", "player1"), rank, rank, cmd("ZREM", "board", "player2"), rank)))
+	if r := m.results[resultKey(1, 3)].Replies; r[1].Int != 2499 || r[2].Int != 2499 || r[4].Int != 2498 {
+		t.Errorf("the ranks are %d, %d and %d", r[1].Int, r[2].Int, r[4].Int)
+	}
+	if !counted() {
+		t.Error("the set is still walked")
+	}
+}

@@ -47,7 +47,14 @@ func TestLeaderboard(t *testing.T) {
 	score := func() string { return []string{"", "("}[rnd.IntN(2)] + strconv.Itoa(rnd.IntN(1100)-50) }
 	for range 1500 {
 		from := rnd.IntN(players)
-		switch rnd.IntN(10) {
+		switch rnd.IntN(11) {
+		case 10: // these reads go through the log
+			same("MULTI")
+			same("ZINCRBY", "board", "7", player())
+			same("ZREVRANK", "board", player())
+			same("ZCOUNT", "board", score(), score())
+			same("ZRANGE", "board", strconv.Itoa(from), strconv.Itoa(from+5))
+			same("EXEC")
 		case 0:
 			same("ZINCRBY", "board", strconv.Itoa(rnd.IntN(100)-20), player())
 		case 1:

@@ -24,6 +24,9 @@ type Batch struct {
 	rooms []roomChange
 	noted [RoomCount]bool
 	given int64 // see Given
+	// uncounted is how many of undo were there when a range was last counted: they do not say what
+	// they have done to it.
+	uncounted int
 }
 
 type roomChange struct {
@@ -173,6 +176,10 @@ func (b *Batch) Mark() Mark {
 
 // RollbackTo undoes every change after m.
 func (b *Batch) RollbackTo(m Mark) {
+	if m.rows < b.uncounted {
+		b.db.counts.forget()
+		b.uncounted = 0
+	}
 	o := b.db.active
 	for i := len(b.undo) - 1; i >= m.rows; i-- {
 		c := &b.undo[i]
@@ -225,7 +232,7 @@ const maxUndo = 1 << 14
 func (b *Batch) end() {
 	clear(b.undo)
 	b.undo, b.rooms = b.undo[:0], b.rooms[:0]
-	b.noted, b.given = [RoomCount]bool{}, 0
+	b.noted, b.given, b.uncounted = [RoomCount]bool{}, 0, 0
 	if cap(b.undo) > maxUndo {
 		b.undo, b.rooms = nil, nil
 	}

@@ -16,12 +16,14 @@ import (
 // state. What it answers is what a walk would find.
 //
 // A range is counted once, in a Snapshot, while writes go on; what they do to it
-// meanwhile is noted and taken in at the end.
+// meanwhile is noted and taken in at the end. A Batch, which cannot leave that to a Snapshot,
+// counts it itself when it is asked for the second time.
 type counts struct {
 	mu      sync.Mutex
 	ready   []*counted // that asked for last is the last
 	begun   []*counting
 	wanted  []byte    // the prefix of a range that the next Walk is to count; nil: none
+	missed  [][]byte  // the prefixes that a Batch was last asked for in vain
 	concern [256]bool // by first byte: any of the ranges has such rows; changed while nobody writes
 }
 
@@ -43,6 +45,7 @@ type counted struct {
 	sizes  []int64  // rows of the pieces
 	sums   []int64  // of sizes, so many at a time
 	rows   int64    // of all pieces
+	shared bool     // a Snapshot has it: who would change it takes a clone
 }
 
 // counting is a range that is being counted.
@@ -82,9 +85,9 @@ func (c *counts) note(key []byte, by int64) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range c.ready {
+	for i, r := range c.ready {
 		if bytes.HasPrefix(key, r.prefix) {
-			r.add(key, by)
+			c.own(i).add(key, by)
 		}
 	}
 	for _, b := range c.begun {
@@ -96,17 +99,70 @@ func (c *counts) note(key []byte, by int64) {
 	}
 }
 
-// find gives a range that is known, or has the next Walk count it. The caller
-// holds mu.
+// own gives the i-th range that is known, to be changed. The caller holds mu.
+func (c *counts) own(i int) *counted {
+	if c.ready[i].shared {
+		c.ready[i] = c.ready[i].clone()
+	}
+	return c.ready[i]
+}
+
+// share gives the ranges that are known, as they are now. Nobody writes meanwhile.
+func (c *counts) share() []*counted {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.ready {
+		r.shared = true
+	}
+	return slices.Clone(c.ready)
+}
+
+// want has the next Walk count a range.
+func (c *counts) want(prefix []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.wanted = bytes.Clone(prefix)
+}
+
+// find gives a range that is known, or nil. The caller holds mu.
 func (c *counts) find(prefix []byte) *counted {
 	for i, r := range c.ready {
 		if bytes.Equal(r.prefix, prefix) {
+			r = c.own(i)
 			c.ready = append(slices.Delete(c.ready, i, i+1), r)
 			return r
 		}
 	}
-	c.wanted = bytes.Clone(prefix)
 	return nil
+}
+
+// missedBefore says whether a range was asked for a short while ago, and remembers that it is
+// now. Of more ranges in turn than can be known, none is worth counting. The caller holds mu.
+func (c *counts) missedBefore(prefix []byte) bool {
+	if i := slices.IndexFunc(c.missed, func(p []byte) bool { return bytes.Equal(p, prefix) }); i >= 0 {
+		c.missed = slices.Delete(c.missed, i, i+1)
+		return true
+	}
+	if c.missed = append(c.missed, bytes.Clone(prefix)); len(c.missed) > mostCounted {
+		c.missed = slices.Delete(c.missed, 0, 1)
+	}
+	return false
+}
+
+// keep makes a range known. The caller holds mu, and nobody else writes.
+func (c *counts) keep(r *counted) {
+	c.ready = slices.DeleteFunc(c.ready, func(other *counted) bool { return bytes.Equal(other.prefix, r.prefix) })
+	if c.ready = append(c.ready, r); len(c.ready) > mostCounted {
+		c.ready = slices.Delete(c.ready, 0, 1)
+	}
+	c.concern[r.prefix[0]] = true
+}
+
+// forget makes all ranges unknown.
+func (c *counts) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ready = nil
 }
 
 // begin has writes to the range that is wanted noted from now on. Nobody writes
@@ -139,10 +195,7 @@ func (c *counts) end(b *counting, r *counted) {
 		for _, d := range b.noted {
 			r.add(d.key, d.by)
 		}
-		c.ready = slices.DeleteFunc(c.ready, func(other *counted) bool { return bytes.Equal(other.prefix, r.prefix) })
-		if c.ready = append(c.ready, r); len(c.ready) > mostCounted {
-			c.ready = slices.Delete(c.ready, 0, 1)
-		}
+		c.keep(r)
 	}
 	c.concern = [256]bool{}
 	for _, other := range c.ready {
@@ -151,6 +204,14 @@ func (c *counts) end(b *counting, r *counted) {
 	for _, other := range c.begun {
 		c.concern[other.prefix[0]] = true
 	}
+}
+
+// count counts the rows that begin with a prefix.
+func count(prefix []byte, ascend func(from, to []byte, fn func(key, value []byte) bool)) *counted {
+	r := &counted{prefix: prefix}
+	r.bounds, r.sizes = pieces(prefix, EndOf(prefix), ascend)
+	r.sum()
+	return r
 }
 
 // pieces cuts the rows from one key on and below another into pieces.
@@ -298,8 +359,41 @@ func (l *live) withCounted(prefix []byte, fn func(r *counted)) (ok bool) {
 	l.counts.mu.Lock()
 	defer l.counts.mu.Unlock()
 	r := l.counts.find(prefix)
+	if r == nil {
+		l.counts.wanted = bytes.Clone(prefix)
+	}
 	if r == nil || !l.ready(prefix, EndOf(prefix)) {
 		return false
+	}
+	r.tidy()
+	fn(r)
+	return true
+}
+
+// Before implements Counter. Whether it knows differs between nodes.
+func (b *Batch) Before(prefix, key []byte) (n int64, ok bool) {
+	ok = b.withCounted(prefix, func(r *counted) { n = r.before(&b.db.view, key) })
+	return n, ok
+}
+
+// At implements Counter.
+func (b *Batch) At(prefix []byte, n int64) (key []byte, ok bool) {
+	ok = b.withCounted(prefix, func(r *counted) { key = r.at(&b.db.view, n) })
+	return key, ok
+}
+
+func (b *Batch) withCounted(prefix []byte, fn func(r *counted)) (ok bool) {
+	c := b.db.counts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.find(prefix)
+	if r == nil {
+		if !c.missedBefore(prefix) {
+			return false
+		}
+		r = count(bytes.Clone(prefix), b.Look)
+		c.keep(r)
+		b.uncounted = len(b.undo)
 	}
 	r.tidy()
 	fn(r)
@@ -325,21 +419,28 @@ func (s *Snapshot) At(prefix []byte, n int64) (key []byte, ok bool) {
 	return r.at(&s.view, n), true
 }
 
+// countedRange gives a range that is this Snapshot's own, or nil.
 func (s *Snapshot) countedRange(prefix []byte) *counted {
-	if s.counting != nil && bytes.Equal(prefix, s.counting.prefix) {
-		r := &counted{prefix: s.counting.prefix}
-		r.bounds, r.sizes = pieces(r.prefix, EndOf(r.prefix), s.Ascend)
-		r.sum()
-		if s.Err() != nil {
-			return nil
-		}
-		s.endCounting(r.clone())
-		s.counted = r
+	if s.counted != nil && bytes.Equal(prefix, s.counted.prefix) {
+		return s.counted
 	}
-	if s.counted == nil || !bytes.Equal(prefix, s.counted.prefix) {
+	if i := slices.IndexFunc(s.known, func(r *counted) bool { return bytes.Equal(r.prefix, prefix) }); i >= 0 {
+		s.counted = s.known[i].clone()
+		return s.counted
+	}
+	if s.counting == nil || !bytes.Equal(prefix, s.counting.prefix) {
+		if s.counts != nil { // its short read was ended before it had asked
+			s.counts.want(prefix)
+		}
 		return nil
 	}
-	return s.counted
+	r := count(s.counting.prefix, s.Ascend)
+	if s.Err() != nil {
+		return nil
+	}
+	s.endCounting(r.clone())
+	s.counted = r
+	return r
 }
 
 // endCounting hands the table what was counted; nil: nothing was.

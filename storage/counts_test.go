@@ -84,7 +84,7 @@ func TestCountsAreWhatAWalkFinds(t *testing.T) {
 					}
 					return err
 				}); err != nil {
-					t.Fatalf("seed %d: %v", seed, err)
+					t.Errorf("seed %d: %v", seed, err) // not fatal: a batch may be open
 				}
 			}
 		}
@@ -94,8 +94,18 @@ func TestCountsAreWhatAWalkFinds(t *testing.T) {
 				s.Close()
 			}
 		}()
-		for range 400 {
+		for i := 0; i < 400 && !t.Failed(); i++ {
+			anew := rnd.IntN(12) == 0
+			if anew {
+				db.counts.forget()
+			}
 			write(1 + rnd.IntN(200))
+			if anew || rnd.IntN(12) == 0 { // in the middle of a batch, which may be taken back
+				for range 2 {
+					ask(func(fn func(Reader, State) error) error { return fn(&db.batch, db.state) })
+					db.batch.Set(key(), []byte("v"))
+				}
+			}
 			end()
 			switch rnd.IntN(12) {
 			case 0, 1, 2:
@@ -272,5 +282,45 @@ func TestCountsAreBounded(t *testing.T) {
 	}
 	if n := len(db.counts.ready); n != mostCounted {
 		t.Errorf("%d ranges are known", n)
+	}
+}
+
+// A short read may be ended for many reasons, and is a long one then.
+func TestWhatIsCountedIsKnownToEveryKindOfReader(t *testing.T) {
+	t.Parallel()
+	db := tempDB(t, Options{})
+	write := func(from, to int) *Batch {
+		b := db.Begin()
+		for i := from; i < to; i++ {
+			b.Set(fmt.Appendf(nil, "z%04d", i), []byte("v"))
+		}
+		return b
+	}
+	knows := func(r Reader) bool {
+		known, err := sameAsWalked(r, "z", []byte("z0777"), 500)
+		if err != nil {
+			t.Error(err)
+		}
+		return known
+	}
+	walkKnows := func() (known bool) {
+		if err := db.Walk(func(r Reader, _ State) error { known = knows(r); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		return known
+	}
+	write(100, 1000).Commit(State{Index: 1, Term: 1})
+	if walkKnows() || !walkKnows() || !walkKnows() {
+		t.Error("of three walks the second and the third are to know")
+	}
+	db.counts.forget()
+	b := write(0, 100)
+	knows(b)
+	if !knows(b) {
+		t.Error("a batch that has been asked before does not know")
+	}
+	b.Commit(State{Index: 2, Term: 1})
+	if !walkKnows() {
+		t.Error("a walk does not know what a batch has counted")
 	}
 }

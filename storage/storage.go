@@ -78,7 +78,7 @@ type Worker interface {
 
 // Counter is a Reader that may know how many rows lie in a range without passing
 // all of them. ok is false if it does not: then a Walk after that which asks the
-// same will, and passes all rows once, and later whoever reads in a View.
+// same will, and passes all rows once, and later whoever reads in a View or a Batch.
 type Counter interface {
 	// Before gives how many of the rows whose keys begin with prefix come before
 	// a key, which begins so, too.

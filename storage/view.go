@@ -251,11 +251,12 @@ type Snapshot struct {
 	deadline time.Time
 	expired  bool
 	closed   bool
-	turn     turn      // needed in a Walk
-	passed   int       // rows since the time was asked for
-	counts   *counts   // of the table that this was taken of
-	counting *counting // a range that this one is to count; nil: none
-	counted  *counted  // it has; nil: none
+	turn     turn       // needed in a Walk
+	passed   int        // rows since the time was asked for
+	counts   *counts    // of the table that this was taken of
+	known    []*counted // the ranges that it knew then
+	counting *counting  // a range that this one is to count; nil: none
+	counted  *counted   // it has; nil: none
 }
 
 // Snapshot gives the table as it is now. The caller must Close it.
@@ -299,6 +300,7 @@ func (db *DB) fill(s *Snapshot, counts bool) {
 	s.base.retain()
 	if counts {
 		s.counts, s.counting = db.counts, db.counts.begin()
+		s.known = db.counts.share()
 	}
 }
 

@@ -118,9 +118,10 @@ type Tx struct {
 	lapsed   int64              // writers: see Lapsed
 	touched  []string
 
-	borrowed bool   // see Borrow
-	buf      []byte // for row keys that are only looked up
-	copies   []byte // what is left for Lasting
+	answering bool   // writers: see Answering
+	borrowed  bool   // see Borrow
+	buf       []byte // for row keys that are only looked up
+	copies    []byte // what is left for Lasting
 
 	recording bool
 	changes   []Change

@@ -18,6 +18,12 @@ const (
 	farRank = 500
 )
 
+// Answering tells a writer whether what it is asked from now on is for a reply alone, and
+// no write depends on it.
+func (t *Tx) Answering(only bool) { t.answering = only }
+
+func (t *Tx) mayChange() bool { return t.w != nil && !t.answering }
+
 // countBefore and keyAt ask a Reader that may be a storage.Counter.
 func countBefore(rows storage.Reader, prefix, key []byte) (n int64, ok bool) {
 	if c, can := rows.(storage.Counter); can {
@@ -36,7 +42,7 @@ func keyAt(rows storage.Reader, prefix []byte, n int64) (key []byte, ok bool) {
 // membersBefore is how many members come before a place, <score 8><member>; ok is
 // false if that is not known.
 func (t *Tx) membersBefore(o *object, place []byte) (n int64, ok bool) {
-	if t.w != nil || !o.apart || o.count < manyMembers {
+	if t.mayChange() || !o.apart || o.count < manyMembers {
 		return 0, false
 	}
 	prefix := append(appendID(nil, rowZSet, o.id), '1')
@@ -46,7 +52,7 @@ func (t *Tx) membersBefore(o *object, place []byte) (n int64, ok bool) {
 // placeAt is where the member of a rank stands, if the n members from there on are
 // far from both ends; ok is false if they are not, or it is not known.
 func (t *Tx) placeAt(o *object, rank, n int64, reverse bool) (place []byte, ok bool) {
-	if t.w != nil || !o.apart || o.count < manyMembers || min(rank, o.count-rank-n) < farRank {
+	if t.mayChange() || !o.apart || o.count < manyMembers || min(rank, o.count-rank-n) < farRank {
 		return nil, false
 	}
 	if reverse {

@@ -44,6 +44,7 @@ func (s *session) dispatch(args [][]byte) {
 		s.reject(e, err)
 	case s.tx.open && !e.immediate:
 		s.queue(e, args)
+	case e.immediate && s.rideTransaction(e, args):
 	case e.local != nil:
 		s.run.flush()
 		s.runLocal(e, args)

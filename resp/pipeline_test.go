@@ -39,6 +39,45 @@ func TestPipelineIsProposedTogether(t *testing.T) {
 	}
 }
 
+// Each is a request of its own, with nothing else in it.
+func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
+	store := newFakeStore()
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	play := func(lines, wantReplies, wantRequests string) {
+		t.Helper()
+		store.proposals = nil
+		var pipeline string
+		var replies []string
+		for line := range strings.SplitSeq(lines, ", ") {
+			pipeline += frame(strings.Fields(line)...)
+		}
+		c.write(pipeline)
+		for range strings.SplitSeq(lines, ", ") {
+			if r := c.read(); r != "+QUEUED" {
+				replies = append(replies, r)
+			}
+		}
+		var sizes [][]int
+		for _, p := range store.proposals {
+			var commands []int
+			for _, r := range p {
+				commands = append(commands, len(r.Commands))
+			}
+			sizes = append(sizes, commands)
+		}
+		if got := strings.Join(replies, " "); got != wantReplies || fmt.Sprint(sizes) != wantRequests {
+			t.Errorf("%s:\nthe replies are %s, want %s\nthe requests have %v commands, want %s", lines, got, wantReplies, sizes, wantRequests)
+		}
+	}
+	play("INCR n, MULTI, INCR n, GET n, EXEC, GET n, INCR n, MULTI, INCR n, INCR n, INCR n, EXEC",
+		`:1 +OK [:2 "2"] "2" :3 +OK [:4 :5 :6]`, "[[1 2 2 3]]")
+	// What may be long, or concerns the connection, goes by itself, and in its place.
+	play("INCR n, MULTI, INCR n, KEYS n, EXEC, MULTI, SELECT 1, INCR n, EXEC, MULTI, INCR n, EXEC",
+		`:7 +OK [:8 ["n"]] +OK [+OK :1] +OK [:2]`, "[[1] [2] [1] [1]]")
+	play("INCR n, MULTI, GET n, EXEC, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC",
+		`:3 +OK ["3"] +OK +OK +OK [:4]`, "[[1] [1]]")
+}
+
 // Reads of a pipeline share one question to the group; local reads ask none.
 func TestReadsShareOneReadIndex(t *testing.T) {
 	store := newFakeStore()

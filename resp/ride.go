@@ -59,6 +59,50 @@ func (r *run) light(items []item) (yes bool) {
 	return yes && err == nil
 }
 
+// rideTransaction takes MULTI, or the EXEC of a transaction that may go with the writes around
+// it, into the run, and says whether it has. A client that shares one connection among all that
+// it does would else wait for the disks once for each transaction.
+func (s *session) rideTransaction(e *entry, args [][]byte) bool {
+	switch {
+	case e.spec.Name == "MULTI" && !s.tx.open:
+		reply, _ := s.multi(args)
+		s.note(e, args, 0, reply)
+		s.run.answer(reply)
+	case e.spec.Name == "EXEC" && s.transactionRides():
+		tx, err := s.endTx()
+		if err != nil {
+			s.run.flush()
+			s.note(e, args, 0, command.Fail(err))
+			s.emitAlone(command.Fail(err))
+			break
+		}
+		tx.compose()
+		s.run.join(item{entry: e, args: args, tx: tx}, true)
+	default:
+		return false
+	}
+	return true
+}
+
+// transactionRides says whether the open transaction writes, and is all of what would go
+// with writes by itself.
+func (s *session) transactionRides() bool {
+	tx := &s.tx
+	if !tx.open || tx.spoilt || len(tx.known) > 0 || s.tracker.Load() != nil {
+		return false
+	}
+	writes, reads := false, false
+	for i := range tx.queue {
+		it := &tx.queue[i]
+		write := it.writes()
+		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
+			return false
+		}
+		writes, reads, it.db = writes || write, reads || !write, s.dbIndex()
+	}
+	return writes && (!reads || s.run.light(tx.queue))
+}
+
 // inTurn carries out reads and writes one kind after the other.
 func (r *run) inTurn(items []item) {
 	for rest := items; len(rest) > 0; {

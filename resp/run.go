@@ -18,7 +18,7 @@ const viewTime = 200 * time.Microsecond
 
 // run collects neighbouring commands of a pipeline that go the same way:
 // writes, to be proposed in one call, or reads, to share one ReadIndex. Reads
-// between writes go with them if they are short (ride.go). Their replies come out
+// between writes go with them if they are short, and so do transactions (ride.go). Their replies come out
 // in the order in which the commands came in.
 type run struct {
 	s     *session
@@ -52,12 +52,13 @@ type item struct {
 	args  [][]byte
 	reply command.Reply
 	took  time.Duration
+	tx    *transaction // of an EXEC that goes with writes
 
 	tracked bool // what it reads is remembered
 	begins  bool // it is the first command of a request
 }
 
-func (it *item) writes() bool { return it.entry.writes(it.args) }
+func (it *item) writes() bool { return it.tx != nil || it.entry.writes(it.args) }
 
 // argBytes is how long all arguments of some commands are.
 func argBytes(items []item) (n int) {
@@ -85,12 +86,17 @@ func (r *run) add(e *entry, args [][]byte) {
 		}
 		args = prepared
 	}
-	apart := !write && !r.s.rides(e)
+	r.join(item{entry: e, db: r.s.dbIndex(), args: args, tracked: r.s.tracks()}, write)
+}
+
+// join puts an item behind the others, which are carried out first if it cannot go with them.
+func (r *run) join(it item, write bool) {
+	apart := !write && !r.s.rides(it.entry)
 	if r.write && apart || write && r.apart {
 		r.flush()
 	}
 	r.write, r.reads, r.apart = r.write || write, r.reads || !write, r.apart || apart
-	r.items = append(r.items, item{entry: e, db: r.s.dbIndex(), args: args, tracked: r.s.tracks()})
+	r.items = append(r.items, it)
 }
 
 // answer puts a reply after those of the commands before it.
@@ -185,20 +191,26 @@ type proposal struct {
 	commands []command.Args // of all of them
 }
 
-// add takes each write as a request by itself, with the reads that stand behind it,
-// and says how many that are.
+// add takes each write as a request by itself, with the reads that stand behind it, and each
+// transaction without. It says how many that are.
 func (p *proposal) add(items []item) (n int) {
 	p.requests, p.commands = slices.Grow(p.requests, len(items)), slices.Grow(p.commands, len(items))
-	first, written, db := 0, false, uint8(0)
+	first, open, written, db := 0, false, false, uint8(0)
 	for i := range items {
 		it := &items[i]
 		if it.entry == nil {
 			continue
 		}
+		if it.tx != nil {
+			p.requests = append(p.requests, it.tx.request)
+			it.begins, open = true, false
+			n++
+			continue
+		}
 		write := it.writes()
-		if it.begins = n == 0 || write && written; it.begins {
+		if it.begins = !open || write && written; it.begins {
 			p.requests = append(p.requests, command.Request{DB: it.db})
-			first, written, db = len(p.commands), false, it.db
+			first, open, written, db = len(p.commands), true, false, it.db
 			n++
 		}
 		req := &p.requests[len(p.requests)-1]
@@ -237,6 +249,10 @@ func (r *run) take(items []item, results []command.Result) {
 			r.current = r.current || res.Err == nil
 			r.s.server.stats.looked(res.Looked)
 			took = res.Took / time.Duration(max(1, len(res.Replies)))
+		}
+		if it.tx != nil {
+			it.reply, it.took = r.s.execReply(it.tx, it.tx.take(res)), res.Took
+			continue
 		}
 		it.took = took
 		it.reply, res.Replies = nextReply(res, it.writes())

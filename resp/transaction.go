@@ -34,6 +34,10 @@ type transaction struct {
 	known   map[watchedKey]uint64 // revisions of what watches holds
 	keys    int                   // bytes that both take, roughly
 	stale   bool                  // a watched key was another one when it was read
+
+	// Of one that writes, after EXEC:
+	request command.Request
+	sent    []*item // whose commands that has
 }
 
 // watchedKey is a key of a database.
@@ -197,28 +201,37 @@ func (s *session) exec([][]byte) (command.Reply, error) {
 	if !s.tx.open {
 		return command.Reply{}, errExecAlone
 	}
-	tx := s.tx
-	var denied error
+	tx, err := s.endTx()
+	switch {
+	case err != nil:
+	case tx.stale:
+		err = errWatchConflict
+	default:
+		tx.placeCommands(s.dbIndex())
+		s.track(tx.queue)
+		err = s.execStore(tx)
+	}
+	return s.execReply(tx, err), nil
+}
+
+// endTx closes the open transaction and gives it, and why it must not be carried out.
+func (s *session) endTx() (*transaction, error) {
+	tx, err := s.tx, error(errExecAbort)
 	if !tx.spoilt {
-		denied = s.permitQueue(tx.queue) // while it is open: ACL LOG tells that it was one
+		err = s.permitQueue(tx.queue) // while it is open: ACL LOG tells that it was one
 	}
 	s.closeTx()
-	if tx.spoilt {
-		return command.Reply{}, errExecAbort
+	return &tx, err
+}
+
+// execReply is the answer to EXEC, when the Store has done its part or err says why not. It carries
+// out what concerns the connection and the server.
+func (s *session) execReply(tx *transaction, err error) command.Reply {
+	if errors.Is(err, errWatchConflict) {
+		return command.NullArray()
 	}
-	if denied != nil {
-		return command.Reply{}, denied
-	}
-	if tx.stale {
-		return command.NullArray(), nil
-	}
-	tx.placeCommands(s.dbIndex())
-	s.track(tx.queue)
-	if err := s.execStore(&tx); err != nil {
-		if errors.Is(err, errWatchConflict) {
-			return command.NullArray(), nil
-		}
-		return command.Reply{}, err
+	if err != nil {
+		return command.Fail(err)
 	}
 	replies := make([]command.Reply, 0, len(tx.queue))
 	for i := range tx.queue {
@@ -233,7 +246,7 @@ func (s *session) exec([][]byte) (command.Reply, error) {
 			replies = append(replies, it.reply)
 		}
 	}
-	return command.Array(replies...), nil
+	return command.Array(replies...)
 }
 
 // track says whether what the commands read is remembered. CLIENT CACHING among them
@@ -278,15 +291,14 @@ func (s *session) execStore(tx *transaction) error {
 	return s.execReads(tx)
 }
 
-// execWrites proposes the transaction as one request. A command that Prepare
+// compose makes one request of the transaction. A command that Prepare
 // rejects is answered with its error and left out, as one that fails in the
 // state machine does not stop the others.
-func (s *session) execWrites(tx *transaction) error {
-	var req command.Request
-	req.Watches = tx.watches
+func (t *transaction) compose() {
+	req := command.Request{Watches: t.watches}
 	var sent []*item
-	for i := range tx.queue {
-		it := &tx.queue[i]
+	for i := range t.queue {
+		it := &t.queue[i]
 		if it.entry.local != nil {
 			continue
 		}
@@ -308,29 +320,41 @@ func (s *session) execWrites(tx *transaction) error {
 		req.Commands = append(req.Commands, args)
 		sent = append(sent, it)
 	}
-	if len(sent) == 0 {
+	t.request, t.sent = req, sent
+}
+
+// take gives the commands of the request their replies, or says why they have none.
+func (t *transaction) take(res command.Result) error {
+	switch {
+	case res.Err != nil:
+		return storeError(res.Err, command.ErrUnknownOutcome)
+	case len(res.Replies) != len(t.sent):
+		return errWatchConflict
+	}
+	for i, it := range t.sent {
+		it.reply, it.took = res.Replies[i], res.Took
+	}
+	return nil
+}
+
+// execWrites proposes the transaction by itself.
+func (s *session) execWrites(tx *transaction) error {
+	if tx.compose(); len(tx.sent) == 0 {
 		return nil
 	}
 	s.remember(tx.queue)
 	began := time.Now()
-	results := s.propose([]command.Request{req})
-	took := time.Since(began)
+	results := s.propose([]command.Request{tx.request})
+	took, res := time.Since(began), results[0]
 	s.server.noteCommit(took)
-	s.waited += took - results[0].Took
+	s.waited += took - res.Took
 	s.noteOwn(results)
-	res := results[0]
-	switch {
-	case res.Err != nil:
-		return storeError(res.Err, command.ErrUnknownOutcome)
-	case len(res.Replies) != len(sent):
-		return errWatchConflict
+	if err := tx.take(res); err != nil {
+		return err
 	}
 	s.run.current = true
 	s.server.stats.looked(res.Looked)
 	s.rememberAt(tx.queue, res.Index) // what it wrote itself may have been told meanwhile
-	for i, it := range sent {
-		it.reply, it.took = res.Replies[i], res.Took
-	}
 	return nil
 }
 

@@ -36,7 +36,7 @@ func (r *run) seemVain(items []item) bool {
 		return false
 	}
 	for i := range items {
-		if e := items[i].entry; e != nil && e.spec.Is(command.Module) {
+		if e := items[i].entry; e != nil && e.spec.Is(command.Module) || items[i].tx != nil {
 			return false
 		}
 	}

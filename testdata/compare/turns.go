@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,16 @@ func allTurns() []turns {
 	var all []turns
 	for _, n := range []int{1, 50} {
 		all = append(all, turns{"pipelines of `INCR` and `GET`, four times", n, alternating, 8, 12, nil})
+	}
+	limiter := func(client int) (b []byte) {
+		for i := range 16 {
+			counter := fmt.Sprintf("calls:%d:%d", client, i)
+			b = slices.Concat(b, command("MULTI"), command("INCR", counter), command("EXPIRE", counter, "60"), command("EXEC"))
+		}
+		return b
+	}
+	for _, n := range []int{1, 50} {
+		all = append(all, turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter, 16, 16 * 6, nil})
 	}
 	for _, n := range []int{1, 16, 64} {
 		all = append(all, turns{"workers that take with `BLPOP`", n, take, 1, 5, push})

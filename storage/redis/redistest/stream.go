@@ -34,20 +34,53 @@ func plain(args []string, waits bool) bool {
 	return !byName
 }
 
-// Pipeline sends random commands at once, to both sides.
+// Pipeline sends random commands at once, to both sides; in every other one, some
+// of them in short transactions.
 func (d *Duel) Pipeline(m *Maker, templates []string, n int) {
 	var commands [][]string
-	for len(commands) < n {
-		if args := m.Command(m.Pick(templates...)); plain(args, false) && d.known(args) {
-			commands = append(commands, args)
-			d.log = append(d.log, fmt.Sprintf("%q, in a pipeline", args))
+	add := func(args ...string) {
+		commands = append(commands, args)
+		d.log = append(d.log, fmt.Sprintf("%q, in a pipeline", args))
+	}
+	addSome := func(n int) {
+		for n > 0 {
+			if args := m.Command(m.Pick(templates...)); plain(args, false) && d.known(args) {
+				add(args...)
+				n--
+			}
 		}
 	}
-	mine, other := d.Ours.(Piper).Pipe(commands), d.Theirs.Pipe(commands)
-	for i, args := range commands {
-		d.compare(args, mine[i], other[i])
+	for transactions := m.R.IntN(2) == 0; len(commands) < n; {
+		if !transactions || m.R.IntN(2) == 0 {
+			addSome(1)
+			continue
+		}
+		add("MULTI")
+		addSome(1 + m.R.IntN(3))
+		add("EXEC")
 	}
+	d.comparePiped(commands)
 	d.selectDB("0")
+}
+
+// comparePiped sends commands at once to both sides. What EXEC answers is compared as the
+// replies of its commands.
+func (d *Duel) comparePiped(commands [][]string) {
+	mine, theirs := d.Ours.(Piper).Pipe(commands), d.Theirs.Pipe(commands)
+	multi := 0
+	for i, args := range commands {
+		a, b := mine[i], theirs[i]
+		if args[0] == "MULTI" {
+			multi = i
+		}
+		if args[0] != "EXEC" || a.Kind != command.KindArray || b.Kind != command.KindArray || len(a.Elems) != len(b.Elems) {
+			d.compare(args, a, b)
+			continue
+		}
+		for j := range a.Elems {
+			d.compare(commands[multi+1+j], a.Elems[j], b.Elems[j])
+		}
+	}
 }
 
 // known says whether the real server is new enough for a command in that form.
@@ -90,20 +123,7 @@ func (d *Duel) Transaction(m *Maker, templates []string, n int, other [2]*Conn) 
 	if m.R.IntN(12) == 0 {
 		end = "DISCARD"
 	}
-	commands = append(commands, []string{end})
-	mine, theirs := d.Ours.(Piper).Pipe(commands), d.Theirs.Pipe(commands)
-	last := len(commands) - 1
-	for i, args := range commands[:last] {
-		d.compare(args, mine[i], theirs[i])
-	}
-	a, b := mine[last], theirs[last]
-	if a.Kind != command.KindArray || b.Kind != command.KindArray || len(a.Elems) != len(b.Elems) {
-		d.compare(commands[last], a, b)
-	} else {
-		for i := range a.Elems {
-			d.compare(commands[1+i], a.Elems[i], b.Elems[i])
-		}
-	}
+	d.comparePiped(append(commands, []string{end}))
 	if m.R.IntN(4) == 0 {
 		both("UNWATCH")
 	}

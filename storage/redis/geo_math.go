@@ -174,14 +174,3 @@ func (a *geoArea) ranges() []scoreRange {
 	}
 	return joined
 }
-
-// fromTheMiddle gives the same scores as ranges in order, those from one on first: places
-// with scores near that of an area's middle are in it, as a rule.
-func fromTheMiddle(ranges []scoreRange, middle uint64) []scoreRange {
-	for i, r := range ranges {
-		if r.from <= middle && middle < r.to {
-			return slices.Concat([]scoreRange{{middle, r.to}, {r.from, middle}}, ranges[i+1:], ranges[:i])
-		}
-	}
-	return ranges
-}

@@ -227,11 +227,8 @@ func (s *geoSearch) find(c *command.Call, key []byte) (out []geoFound, err error
 		return nil, nil
 	}
 	var size gathered
-	ranges := s.ranges()
-	if s.any && s.store == nil { // what is stored must be the same by every version of the program
-		ranges = fromTheMiddle(ranges, s.center.cell())
-	}
-	for _, r := range ranges {
+	// In order of the scores, although ANY would find sooner from the middle: Redis's own tests expect it.
+	for _, r := range s.ranges() {
 		err := c.ZEach(key, float64(r.from), float64(r.to), false, func(m []byte, score float64) bool {
 			if score >= float64(r.to) || score < 0 {
 				return true

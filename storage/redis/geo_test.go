@@ -44,9 +44,6 @@ func TestASearchMissesNobody(t *testing.T) {
 		if len(got.Elems)-1 != want {
 			t.Fatalf("%v m around %s %s are %d members, found %d", radius, lon, lat, want, len(got.Elems)-1)
 		}
-		if n := len(o.do("GEOSEARCH", "g", "FROMMEMBER", "center", "BYRADIUS", fmt.Sprint(radius), "m", "COUNT", "2000", "ANY").Elems); n-1 != want {
-			t.Fatalf("%v m around %s %s are %d members, ANY finds %d", radius, lon, lat, want, n-1)
-		}
 		if y, _ := strconv.ParseFloat(lat, 64); math.Abs(y) > 60 || radius > 1e6 {
 			continue // squares near a pole are no squares
 		}

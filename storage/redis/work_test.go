@@ -1,7 +1,6 @@
 package redis_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -57,12 +56,10 @@ func TestReadsThatWorkLongOnFewRowsAreNotShort(t *testing.T) {
 func TestQuestionsAboutAPartLookAtThatPart(t *testing.T) {
 	o := newOurs()
 	const many = 5000
-	r := rand.New(rand.NewPCG(1, 1))
 	for i := range many {
 		n := strconv.Itoa(i)
 		o.do("SET", "key:"+n, "v")
 		o.do("XADD", "stream", "*", "n", n)
-		o.do("GEOADD", "places", fmt.Sprint(10+4*r.Float64()), fmt.Sprint(48+4*r.Float64()), n)
 	}
 	o.do("XGROUP", "CREATE", "stream", "g", "0")
 	o.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">")
@@ -76,7 +73,6 @@ func TestQuestionsAboutAPartLookAtThatPart(t *testing.T) {
 		"XPENDING stream g":     10,
 		"BITPOS bits 1":         1000,
 		"BITPOS bits 1 -100 -1": 10,
-		"GEOSEARCH places FROMLONLAT 12 50 BYRADIUS 100 km COUNT 10 ANY": 100,
 	} {
 		args, tx := command.New(strings.Fields(line)...), o.state.Read()
 		if !tx.Within(rows, func() {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ func TestStallFigures(t *testing.T) {
 	phases.until(t, func(now string) bool { return now == "quiet" })
 
 	w := startWrites(t, leader.resp)
+	disk, clock := witness(t, syncBlock(t)), witness(t, func() {})
 	select {
 	case <-time.After(time.Duration(seconds) * time.Second):
 	case <-t.Context().Done():
@@ -76,8 +78,7 @@ func TestStallFigures(t *testing.T) {
 	t.Logf("a new node had the table and a vote after %.1f s", time.Since(begun).Seconds())
 	phases.set("")
 	phases.until(t, func(now string) bool { return now == "quiet" })
-	samples := w.stop()
-	phases.report(t, samples)
+	phases.report(t, w.stop(), disk(), clock())
 }
 
 // readMuch has fifty clients look through 10 000 keys, again and again.
@@ -90,7 +91,7 @@ func readMuch(t *testing.T, addr string) {
 	for range crowd {
 		readers.Go(func() {
 			for range times {
-				if err := client.Scan(t.Context(), 0, "*nothing", 10_000).Err(); err != nil {
+				if err := client.ScanType(t.Context(), 0, "", 10_000, "stream").Err(); err != nil {
 					t.Errorf("reading many keys: %v", err)
 				}
 			}
@@ -244,6 +245,39 @@ func (w *writes) stop() []sample {
 	return w.samples
 }
 
+// witness does something a hundred times a second beside the nodes, until the function
+// that it gives is called: what holds that up too is the machine's, whoever has caused it.
+func witness(t *testing.T, do func()) (stop func() []sample) {
+	ctx, cancel := context.WithCancel(t.Context())
+	seen := make(chan []sample, 1)
+	go func() {
+		var samples []sample
+		for ctx.Err() == nil {
+			begun := time.Now()
+			time.Sleep(10 * time.Millisecond)
+			do()
+			samples = append(samples, sample{begun.Add(10 * time.Millisecond), time.Now()})
+		}
+		seen <- samples
+	}()
+	return func() []sample {
+		cancel()
+		return <-seen
+	}
+}
+
+// syncBlock gives a function that overwrites a block on the nodes' disk, and waits for it.
+func syncBlock(t *testing.T) func() {
+	t.Helper()
+	f, err := os.OpenFile(filepath.Join(t.TempDir(), "witness"), os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	block := make([]byte, 4096)
+	return func() { _, _ = f.WriteAt(block, 0) } // a disk that fails shows in the nodes
+}
+
 // phases knows what the nodes were busy with, and when.
 type phases struct {
 	mu      sync.Mutex
@@ -374,8 +408,8 @@ func (p *phases) of(s sample) string {
 	return what
 }
 
-func (p *phases) report(t *testing.T, samples []sample) {
-	t.Helper()
+// sorted gives how long samples took, by what went on, the longest last.
+func (p *phases) sorted(samples []sample) map[string][]time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	took := map[string][]time.Duration{}
@@ -383,6 +417,16 @@ func (p *phases) report(t *testing.T, samples []sample) {
 		what := p.of(s)
 		took[what] = append(took[what], s.ended.Sub(s.begun))
 	}
+	for _, all := range took {
+		slices.Sort(all)
+	}
+	return took
+}
+
+func (p *phases) report(t *testing.T, writes, disk, clock []sample) {
+	t.Helper()
+	took, synced, woken := p.sorted(writes), p.sorted(disk), p.sorted(clock)
+	longest := func(of []time.Duration) time.Duration { return slices.Max(append(of, 0)).Round(time.Millisecond) }
 	var quiet time.Duration
 	for _, what := range []string{"quiet", "checkpoint", "long reads", "compaction", "snapshot"} {
 		all := took[what]
@@ -390,14 +434,13 @@ func (p *phases) report(t *testing.T, samples []sample) {
 			t.Logf("%-11s nothing was written", what)
 			continue
 		}
-		slices.Sort(all)
 		at := func(share float64) time.Duration {
 			return all[int(share*float64(len(all)-1))].Round(10 * time.Microsecond)
 		}
 		if what == "quiet" {
 			quiet = at(0.99)
 		}
-		t.Logf("%-11s %6d writes, p50 %v, p99 %v, p99.9 %v, longest %v: p99 is %.1f times the quiet one",
-			what, len(all), at(0.5), at(0.99), at(0.999), at(1), float64(at(0.99))/float64(quiet))
+		t.Logf("%-11s %6d writes, p50 %v, p99 %v, p99.9 %v, longest %v: p99 is %.1f times the quiet one; longest wait of a bystander for the disk %v, for a processor %v",
+			what, len(all), at(0.5), at(0.99), at(0.999), at(1), float64(at(0.99))/float64(quiet), longest(synced[what]), longest(woken[what]))
 	}
 }

@@ -62,7 +62,7 @@ func largeLoads() []load {
 }
 
 // elementLoads are reads of some elements, and removals of one, with 50 clients, one by one.
-// What is there is written before.
+// What is there is written before. At the end one client walks over keys.
 func elementLoads() []load {
 	fill := func(n int, args ...string) []string {
 		return append([]string{"-n", strconv.Itoa(n), "-r", strconv.Itoa(n), "-P", "16"}, args...)
@@ -83,6 +83,16 @@ func elementLoads() []load {
 	}
 	for i := range loads {
 		loads[i].clients, loads[i].pipeline = 50, 1
+	}
+	walks := []load{
+		{name: "SCAN of 1000 keys", before: fill(many, "SET", "key:__rand_int__", value), args: []string{"SCAN", "0", "COUNT", "1000"}},
+		{name: "SCAN of 1000 keys with MATCH", args: []string{"SCAN", "0", "COUNT", "1000", "MATCH", "*99"}},
+		{name: "SCAN of 1000 keys with TYPE", args: []string{"SCAN", "0", "COUNT", "1000", "TYPE", "hash"}},
+		{name: "KEYS with a prefix", args: []string{"KEYS", "key:0000000001*"}},
+	}
+	for _, l := range walks {
+		l.clients, l.pipeline, l.requests = 1, 1, 200
+		loads = append(loads, l)
 	}
 	return loads
 }

@@ -70,6 +70,9 @@ func (n *Node) overtake(term, end uint64) bool {
 func (n *Node) installed(index, term uint64) {
 	stats := n.raft.Stats() // nothing else tells the log's end apart from the snapshot's
 	last, _ := strconv.ParseUint(stats["last_log_index"], 10, 64)
+	if kept, err := n.logs.LastIndex(); err != nil || kept > 0 {
+		return // another leader has had entries taken since, or this member stops
+	}
 	if last > index || last == index && stats["last_log_term"] != strconv.FormatUint(term, 10) {
 		n.opt.Fatal(fmt.Errorf("this node has been given the group's state, as of entry %d, in the place of one that went on to entry %d: "+
 			"start this node again, nothing is lost", index, last))

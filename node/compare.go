@@ -149,7 +149,9 @@ func (n *Node) survey(ctx context.Context, what string, index uint64, ask func(c
 		id, answer string
 		err        error
 	}
-	servers := slices.DeleteFunc(slices.Clone(n.servers()), func(s raft.Server) bool { return string(s.ID) != n.id.NodeID && !n.follows(string(s.ID)) })
+	servers := slices.DeleteFunc(slices.Clone(n.servers()), func(s raft.Server) bool {
+		return string(s.ID) != n.id.NodeID && !n.follows(string(s.ID))
+	})
 	results := make(chan result, len(servers))
 	for _, s := range servers {
 		id := string(s.ID)

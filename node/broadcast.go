@@ -307,7 +307,8 @@ func (n *Node) OnBroadcast(topic string, fn func(payloads [][]byte)) (cancel fun
 func (n *Node) OnMissed(topic string, fn func()) (cancel func()) {
 	return n.OnBroadcast(missedTopic+topic, func(payloads [][]byte) {
 		for _, p := range payloads {
-			// What came before this start has reached nobody here.
+			// What came before this start has reached nobody here. Word that was long on its
+			// way makes a loss seem later than it was, never earlier.
 			if len(p) == 8 && binary.BigEndian.Uint64(p) < uint64(time.Since(n.broadcasts.began).Milliseconds()) {
 				fn()
 				return

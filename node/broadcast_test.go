@@ -176,6 +176,18 @@ func TestAMemberKnowsThatItHasMissedBroadcasts(t *testing.T) {
 	dir := g.members[1].opt.Dir
 	g.kill(1)
 	lose("while it is down")
+	// It stays down for an hour: word of a loss just before its start may take longer than
+	// that was ago, and it is told then to be sure.
+	b := tells.broadcasts
+	b.mu.Lock()
+	b.to[other].missed["news"] = time.Now().Add(-time.Hour)
+	sent := b.sent
+	b.mu.Unlock()
+	g.wait("word that says so", func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.sent > sent+1 // one may have gone to the third member
+	})
 	g.restart(1, dir)
 	listen(g.members[1])
 	hear("after its start")

@@ -103,7 +103,7 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	g := form(t, 3, func(o *Options) {
 		w.join(t, o)
 		// Nobody gives up meanwhile.
-		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 5*time.Second, 5*time.Second, 5*time.Second
+		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = slowness*5*time.Second, slowness*5*time.Second, slowness*5*time.Second
 	})
 	t.Cleanup(w.mend)
 	old := g.members[g.leader()]
@@ -139,7 +139,11 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	}
 	before, read := old.trans.Standing.Now(), make(chan string, 1)
 	go func() {
-		if err := old.ReadIndex(t.Context()); err != nil {
+		index, err := old.readRound() // ReadIndex may wait behind a round in which the member asks the time
+		if err == nil {
+			err = old.WaitApplied(t.Context(), index)
+		}
+		if err != nil {
 			t.Error(err)
 		}
 		read <- get(t, old, "x")

@@ -98,8 +98,9 @@ func (s *session) transactionRides() bool {
 		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
 			return false
 		}
-		writes, reads, it.db = writes || write, reads || !write, s.dbIndex()
+		writes, reads = writes || write, reads || !write
 	}
+	tx.placeCommands(s.dbIndex())
 	return writes && (!reads || s.run.light(tx.queue))
 }
 

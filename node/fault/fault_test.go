@@ -33,7 +33,7 @@ func TestEveryCodeIsExplained(t *testing.T) {
 		}
 	}
 	codes := constants(t)
-	if len(codes) < 20 { // the source was not understood
+	if len(codes) < 29 { // the source was not understood
 		t.Fatalf("found only %v", codes)
 	}
 	for _, e := range []*Error{command.ErrNoLeader, command.ErrUnknownOutcome, command.ErrBusy, command.ErrNoSpace} {

@@ -212,6 +212,15 @@ func (c *callClient) connect(ctx context.Context, id, addr string) (*callConn, e
 	return fresh, nil
 }
 
+// retire sees to it that the next call to a member goes over a new connection.
+func (c *callClient) retire(id, addr string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if conn := c.conns[id+"@"+addr]; conn != nil {
+		conn.retire()
+	}
+}
+
 func (c *callClient) close() {
 	c.mu.Lock()
 	c.shut = true

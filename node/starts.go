@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,7 @@ import (
 const (
 	bootsKept = 128
 	pingTime  = 500 * time.Millisecond // for the one who runs at the known address
+	busyTime  = 5 * time.Second        // … if that one takes connections
 	meetTime  = 2 * time.Second        // for asking before a vote
 
 	callMeet = "meet"
@@ -211,13 +213,37 @@ func (n *Node) checkStart(ctx context.Context, id string, starts []uint64, index
 	}
 	// A start that is new to the group: it takes the place of the one before,
 	// unless that one lives.
-	ctx, cancel := context.WithTimeout(ctx, pingTime)
-	defer cancel()
-	addr, st := n.book.Find(id), memberState{}
-	if addr == "" || n.calls.callAt(ctx, id, addr, callState, nil, &st) != nil || st.Boot == boot {
-		return nil
+	addr := n.book.Find(id)
+	if running, ok := n.startAt(ctx, id, addr); ok && running != boot {
+		return errCopied(fmt.Sprintf("another process runs as member %s, at %s, on another copy of this data folder", id, addr))
 	}
-	return errCopied(fmt.Sprintf("another process runs as member %s, at %s, on another copy of this data folder", id, addr))
+	return ctx.Err() // who has not waited for the answer has found out nothing
+}
+
+// startAt asks which start of a member runs at an address. A machine that is gone
+// must not hold up its successor, and a busy one must not be taken for gone: the copy
+// would take its place. So one that takes connections is given much more time.
+func (n *Node) startAt(ctx context.Context, id, addr string) (start uint64, ok bool) {
+	var st memberState
+	answers := func(patience time.Duration) bool {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return n.calls.callAt(ctx, id, addr, callState, nil, &st) == nil
+	}
+	if addr == "" {
+		return 0, false
+	}
+	if answers(pingTime) {
+		return st.Boot, true
+	}
+	conn, err := (&net.Dialer{Timeout: pingTime}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return 0, false
+	}
+	conn.Close()
+	n.calls.retire(id, addr) // it may be a connection to an earlier process that is silent
+	ok = answers(busyTime)
+	return st.Boot, ok
 }
 
 // lastStart is the number of a member's last start that the group knows of; 0:

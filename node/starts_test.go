@@ -1,8 +1,12 @@
 package node
 
 import (
+	"context"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +66,47 @@ func TestTwoProcessesOnCopiesOfAFolderAreNoticed(t *testing.T) {
 	}
 	g.do(g.members[g.follower()], "SET", "x", "2")
 	g.converge()
+}
+
+// busyWay leads to addr, and takes longer for each connection than a ping waits.
+func busyWay(t *testing.T, addr string) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { ln.Close() })
+	go func() {
+		for {
+			from, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			time.AfterFunc(pingTime*3/2, func() {
+				defer from.Close()
+				if to, err := net.Dial("tcp", addr); err == nil {
+					go func() { _, _ = io.Copy(to, from); to.Close() }()
+					_, _ = io.Copy(from, to)
+				}
+			})
+		}
+	}()
+	return ln.Addr().String()
+}
+
+// The machine is busy, as it is while it is being cloned.
+func TestAnOriginalThatIsSlowIsNotTakenForGone(t *testing.T) {
+	t.Parallel()
+	g := form(t, 2, nil)
+	asked, original := g.members[0], g.members[1]
+	must(t, original.WaitReady(t.Context()))
+	g.wait("the group to know the start", func() bool { return asked.infoOf(original.NodeID()).Boot == original.pending.boot })
+	asked.book.Announce(original.NodeID(), busyWay(t, original.Cluster()))
+	ofCopy := append(slices.Clone(original.starts), original.pending.boot+1)
+
+	gone, leave := context.WithCancel(t.Context())
+	leave()
+	if asked.checkStart(gone, original.NodeID(), ofCopy, original.Applied()) == nil {
+		t.Error("a copy that has not waited for the answer was taken for the member")
+	}
+	wantCode(t, asked.checkStart(t.Context(), original.NodeID(), ofCopy, original.Applied()), fault.Copied)
 }
 
 // Somebody puts a folder back that was copied before the member's last start:

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"crypto/tls"
 	"errors"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/link"
 )
 
 func TestARemovedMemberDoesNotComeBack(t *testing.T) {
@@ -168,6 +171,26 @@ func TestAMemberThatMovesIsFound(t *testing.T) {
 	})
 	g.do(other, "SET", "x", "1")
 	g.converge()
+}
+
+func TestAMemberThatHasStoppedLeavesNoConnectionOpen(t *testing.T) {
+	t.Parallel()
+	g := form(t, 2, nil)
+	l := g.leader()
+	id, other := g.members[l].NodeID(), g.members[1-l]
+	g.do(other, "SET", "x", "1")
+	defer runtime.KeepAlive(g.members[l]) // or the garbage collector would close them
+	g.kill(l)
+	g.wait("its connections to end", func() bool {
+		left := 0
+		other.port.HangUpIf(func(cs tls.ConnectionState) bool {
+			if link.PeerID(cs) == id {
+				left++
+			}
+			return false
+		})
+		return left == 0
+	})
 }
 
 func TestStatusNamesEveryMember(t *testing.T) {

@@ -19,8 +19,8 @@ type Streams struct {
 	guard    *link.Guard
 	addr     raftAddr
 	incoming chan net.Conn
-	once     sync.Once
-	closed   chan struct{}
+	open     context.Context // ends with Close
+	close    context.CancelFunc
 	lost     sync.Map // raft.ServerAddress → *lostLine
 }
 
@@ -32,7 +32,9 @@ func (a raftAddr) String() string  { return string(a) }
 
 // NewStreams makes them; advertised is the address of this member's cluster port.
 func NewStreams(g *link.Guard, advertised string) *Streams {
-	return &Streams{guard: g, addr: raftAddr(advertised), incoming: make(chan net.Conn), closed: make(chan struct{})}
+	s := &Streams{guard: g, addr: raftAddr(advertised), incoming: make(chan net.Conn)}
+	s.open, s.close = context.WithCancel(context.Background())
+	return s
 }
 
 // Serve gives raft a connection and returns when raft has closed it: the port
@@ -41,12 +43,12 @@ func (s *Streams) Serve(conn *tls.Conn) {
 	owned := &ownedConn{Conn: conn, done: make(chan struct{})}
 	select {
 	case s.incoming <- owned:
-	case <-s.closed:
+	case <-s.open.Done():
 		return
 	}
 	select {
 	case <-owned.done:
-	case <-s.closed:
+	case <-s.open.Done():
 	}
 }
 
@@ -105,14 +107,15 @@ func (s *Streams) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.incoming:
 		return c, nil
-	case <-s.closed:
+	case <-s.open.Done():
 		return nil, net.ErrClosed
 	}
 }
 
-// Close is part of raft.StreamLayer. The port itself stays open.
+// Close is part of raft.StreamLayer. It ends the connections that were dialled; the port
+// itself stays open.
 func (s *Streams) Close() error {
-	s.once.Do(func() { close(s.closed) })
+	s.close()
 	return nil
 }
 
@@ -127,14 +130,28 @@ func (s *Streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	if !ok {
 		id, addr = "", string(address)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	select {
-	case <-s.closed:
+	if s.open.Err() != nil {
 		return nil, errors.New("the member is stopping")
-	default:
 	}
+	ctx, cancel := context.WithTimeout(s.open, timeout)
+	defer cancel()
 	dial := func(ctx context.Context) (net.Conn, error) { return link.Dial(ctx, s.guard, link.ProtoRaft, id, addr) }
 	lost, _ := s.lost.LoadOrStore(address, new(lostLine))
-	return newRenewed(ctx, dial, s.guard.Lifespan, lost.(*lostLine))
+	conn, err := newRenewed(ctx, dial, s.guard.Lifespan, lost.(*lostLine))
+	if err != nil {
+		return nil, err
+	}
+	return dialled{conn, context.AfterFunc(s.open, func() { conn.Close() })}, nil
+}
+
+// dialled is a connection that ends with the Streams: raft does not close those that
+// it keeps for later requests.
+type dialled struct {
+	net.Conn
+	release func() bool
+}
+
+func (c dialled) Close() error {
+	c.release()
+	return c.Conn.Close()
 }

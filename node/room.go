@@ -134,15 +134,13 @@ func (n *Node) usage(raised bool) usage {
 // usage looks at the disks of a data folder.
 func (o *Options) usage(t tableUse) usage {
 	u := usage{reusable: t.reusable, table: t.rows}
-	tableDisk := o.disk(filepath.Join(o.Dir, folder.Table))
-	logDisk := o.disk(filepath.Join(o.Dir, folder.Log))
-	for _, part := range []string{"", folder.Table, folder.Log} {
-		path := filepath.Join(o.Dir, part)
-		d := o.disk(path)
+	paths := []string{filepath.Clean(o.Dir), filepath.Join(o.Dir, folder.Table), filepath.Join(o.Dir, folder.Log)}
+	tableDisk, logDisk := o.disk(paths[1]), o.disk(paths[2])
+	for i, d := range []folder.Disk{o.disk(paths[0]), tableDisk, logDisk} {
 		if len(u.disks) > 0 && d.Device == u.disks[0].Device {
 			continue // on the same one as the data folder, as is usual
 		}
-		use := diskUse{Disk: d, path: path, hasTable: d.Device == tableDisk.Device}
+		use := diskUse{Disk: d, path: paths[i], hasTable: d.Device == tableDisk.Device}
 		if use.hasTable {
 			use.coming, use.rows = uint64(o.Limits.OverlayHard), t.waiting
 			use.Free += t.passing

@@ -205,6 +205,7 @@ func TestCountingBesideWriters(t *testing.T) {
 // A range of many pieces grows and shrinks all over: what is known of it stays right,
 // from its first row to its last.
 func TestCountsOfALongRange(t *testing.T) {
+	t.Parallel()
 	db := tempDB(t, Options{})
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const most = 3 * sumPieces * pieceRows

@@ -608,6 +608,7 @@ func compareWalk(t *rapid.T, what string, keys []string, want map[string]string,
 // The table is a sorted map, whatever is frozen, written, given up, installed
 // or restarted in between.
 func TestTableIsASortedMap(tb *testing.T) {
+	tb.Parallel()
 	rapid.Check(tb, func(t *rapid.T) {
 		m := newMachine(tb, t)
 		defer m.end(t)

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -22,6 +24,10 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	if err := os.Setenv("PARLOR_TEST_PROGRAM", "1"); err != nil { // for the processes that the tests start
+		panic(err)
+	}
+	// The stories here wait for real timeouts for half of their time. -parallel overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 	testscript.Main(m, map[string]func(){"parlor": main})

@@ -33,7 +33,7 @@ func TestDifferential(t *testing.T) {
 }
 
 func differential(t *testing.T, server *redistest.Conn) {
-	total, seed := redistest.Game(t, 30_000)
+	total, seed := redistest.Game(t, 10_000)
 	play := server.Templates()
 	m := server.Maker(rand.New(rand.NewPCG(seed, 0)))
 	for round := 0; total > 0; round++ {

@@ -24,3 +24,29 @@ func BenchmarkCommands(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkSummaries runs commands that go over all of a string: HyperLogLogs of 500 and
+// of 100 000 elements, bitmaps of 100 KB.
+func BenchmarkSummaries(b *testing.B) {
+	o := newOurs()
+	for key, n := range map[string]int{"few": 500, "many": 100_000, "others": 100_000} {
+		add := []string{"PFADD", key}
+		for i := range n {
+			add = append(add, fmt.Sprint(key, i))
+		}
+		o.do(add...)
+	}
+	o.do("SET", "a", strings.Repeat("a", 100<<10))
+	o.do("SET", "b", strings.Repeat("b", 100<<10))
+	for _, cmd := range []string{
+		"PFADD many many1", "PFCOUNT few", "PFCOUNT many", "PFCOUNT many others", "PFMERGE all many others", "BITOP AND c a b", "BITOP NOT c a",
+	} {
+		b.Run(cmd, func(b *testing.B) {
+			for b.Loop() {
+				if r := o.do(strings.Fields(cmd)...); r.Err() != nil {
+					b.Fatal(r.Err())
+				}
+			}
+		})
+	}
+}

@@ -300,9 +300,7 @@ func bitop(c *command.Call, args [][]byte) (command.Reply, error) {
 		}
 	}
 	if op == "NOT" {
-		for i := range out {
-			out[i] = ^out[i]
-		}
+		inWords(out, out, func(a, _ uint64) uint64 { return ^a })
 	}
 	if len(out) == 0 {
 		c.Delete(args[2])
@@ -320,16 +318,22 @@ func combineBits(op string, out, v []byte) []byte {
 	same := out[:len(v)]
 	switch op {
 	case "AND":
-		for i, b := range v {
-			same[i] &= b
-		}
+		inWords(same, v, func(a, b uint64) uint64 { return a & b })
 		clear(out[len(v):])
 	case "OR":
-		for i, b := range v {
-			same[i] |= b
-		}
+		inWords(same, v, func(a, b uint64) uint64 { return a | b })
 	default:
 		subtle.XORBytes(same, same, v)
 	}
 	return out
+}
+
+// inWords puts into out what op makes of it and of v, which is as long, eight bytes at a time.
+func inWords(out, v []byte, op func(a, b uint64) uint64) {
+	for ; len(out) >= 8; out, v = out[8:], v[8:] {
+		binary.LittleEndian.PutUint64(out, op(binary.LittleEndian.Uint64(out), binary.LittleEndian.Uint64(v)))
+	}
+	for i := range out {
+		out[i] = byte(op(uint64(out[i]), uint64(v[i])))
+	}
 }

@@ -3,6 +3,7 @@ package redis
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -122,6 +123,12 @@ func (h hll) denseAt(i int) int {
 	return v & 63
 }
 
+// covers says whether the dense form stays as it is when an element is added.
+func (h hll) covers(element []byte) bool {
+	register, value := hllPlace(element)
+	return h.denseAt(register) >= value
+}
+
 // put raises a register of the dense form.
 func (h hll) put(i, value int) {
 	bit := i * 6
@@ -227,53 +234,90 @@ func (h hll) dense() (hll, error) {
 	if err := h.raiseTo(&all); err != nil {
 		return nil, err
 	}
-	d := make(hll, hllDenseSize)
-	copy(d, h[:hllHeader])
-	d[4] = hllDense
-	for i, v := range all {
-		d.put(i, int(v))
-	}
-	return d, nil
+	return h.denseWith(&all), nil
 }
 
-// raiseTo makes registers at least the ones of the string.
-func (h hll) raiseTo(all *[hllRegisters]byte) error {
-	if h[4] == hllDense {
-		for i := range all {
-			all[i] = max(all[i], byte(h.denseAt(i)))
-		}
-		return nil
+// denseWith gives a dense string with the header of this one, and these registers.
+func (h hll) denseWith(all *[hllRegisters]byte) hll {
+	d := append(make(hll, 0, hllDenseSize), h[:hllHeader]...)
+	d[4] = hllDense
+	for r := all[:]; len(r) >= 4; r = r[4:] {
+		d = append(d, r[0]|r[1]<<6, r[1]>>2|r[2]<<4, r[2]>>4|r[3]<<2)
 	}
-	i := 0
+	return d
+}
+
+// fourRegisters unpacks three bytes of the dense form.
+func fourRegisters(b []byte) (r0, r1, r2, r3 byte) {
+	return b[0] & 63, (b[0]>>6 | b[1]<<2) & 63, (b[1]>>4 | b[2]<<4) & 63, b[2] >> 2
+}
+
+// eachRun calls fn with the runs of the sparse form, and the register that each begins at.
+func (h hll) eachRun(fn func(first int, r hllRun)) error {
+	first := 0
 	for at := hllHeader; at < len(h); {
 		r, ok := h.runAt(at)
-		if !ok || i+r.n > hllRegisters {
+		if !ok || first+r.n > hllRegisters {
 			return errCorruptHLL
 		}
-		for range r.n {
-			all[i] = max(all[i], byte(r.value))
-			i++
-		}
-		at += r.size
+		fn(first, r)
+		at, first = at+r.size, first+r.n
 	}
-	if i != hllRegisters {
+	if first != hllRegisters {
 		return errCorruptHLL
 	}
 	return nil
 }
 
+// raiseTo makes registers at least the ones of the string.
+func (h hll) raiseTo(all *[hllRegisters]byte) error {
+	if h[4] == hllSparse {
+		return h.eachRun(func(first int, r hllRun) {
+			for i := first; r.value > 0 && i < first+r.n; i++ {
+				all[i] = max(all[i], byte(r.value))
+			}
+		})
+	}
+	for b, r := h[hllHeader:], all[:]; len(b) >= 3 && len(r) >= 4; b, r = b[3:], r[4:] {
+		r0, r1, r2, r3 := fourRegisters(b)
+		// Widened, because the compiler takes the greater of two bytes by a jump.
+		r[0], r[1] = byte(max(uint(r[0]), uint(r0))), byte(max(uint(r[1]), uint(r1)))
+		r[2], r[3] = byte(max(uint(r[2]), uint(r2))), byte(max(uint(r[3]), uint(r3)))
+	}
+	return nil
+}
+
+// hllHistogram says how many registers have each value, in four parts that are to be
+// added: neighbours are often equal, and one counter would have each wait for the last.
+type hllHistogram [4][64]uint32
+
+func (c *hllHistogram) add(r0, r1, r2, r3 byte) {
+	c[0][r0&63]++
+	c[1][r1&63]++
+	c[2][r2&63]++
+	c[3][r3&63]++
+}
+
+// addString counts the registers of a HyperLogLog.
+func (c *hllHistogram) addString(h hll) error {
+	if h[4] == hllSparse {
+		return h.eachRun(func(_ int, r hllRun) { c[0][r.value] += uint32(r.n) })
+	}
+	for b := h[hllHeader:]; len(b) >= 3; b = b[3:] {
+		c.add(fourRegisters(b))
+	}
+	return nil
+}
+
 // estimate is the estimator of Otmar Ertl that Redis has.
-func estimate(all *[hllRegisters]byte) int64 {
+func (c *hllHistogram) estimate() int64 {
 	const m, q = float64(hllRegisters), 50
-	var histogram [64]float64
-	for _, v := range all {
-		histogram[v&63]++
-	}
-	z := m * hllTau((m-histogram[q+1])/m)
+	with := func(value int) float64 { return float64(c[0][value] + c[1][value] + c[2][value] + c[3][value]) }
+	z := m * hllTau((m-with(q+1))/m)
 	for j := q; j >= 1; j-- {
-		z = (z + histogram[j]) * 0.5
+		z = (z + with(j)) * 0.5
 	}
-	z += float64(m * hllSigma(histogram[0]/m))
+	z += float64(m * hllSigma(with(0)/m))
 	return int64(math.Round(0.721347520444481703680 * m * m / z))
 }
 
@@ -316,12 +360,21 @@ func pfadd(c *command.Call, args [][]byte) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
+	elements := args[2:]
+	if old != nil && old[4] == hllDense { // which few elements change: it is not copied for the others
+		for len(elements) > 0 && old.covers(elements[0]) {
+			elements = elements[1:]
+		}
+		if len(elements) == 0 {
+			return command.Int(0), nil
+		}
+	}
 	changed := old == nil
 	h := newHLL()
 	if old != nil {
 		h = append(make(hll, 0, len(old)+4), old...)
 	}
-	for _, e := range args[2:] {
+	for _, e := range elements {
 		register, value := hllPlace(e)
 		var more bool
 		if h, more, err = h.raise(register, value); err != nil {
@@ -336,8 +389,28 @@ func pfadd(c *command.Call, args [][]byte) (command.Reply, error) {
 }
 
 func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
+	if len(args) > 2 {
+		return countUnion(c, args[1:])
+	}
+	h, err := readHLL(c, args[1])
+	switch {
+	case err != nil || h == nil:
+		return command.Int(0), err
+	case h[15]&0x80 == 0:
+		return command.Int(int64(binary.LittleEndian.Uint64(h[8:]))), nil
+	}
+	c.Work(len(h) / stepsOfARow)
+	var counts hllHistogram
+	if err := counts.addString(h); err != nil {
+		return command.Reply{}, err
+	}
+	return command.Int(counts.estimate()), nil
+}
+
+// countUnion is PFCOUNT of several keys.
+func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
-	for _, key := range args[1:] {
+	for _, key := range keys {
 		h, err := readHLL(c, key)
 		if err != nil {
 			return command.Reply{}, err
@@ -345,15 +418,16 @@ func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
 		if h == nil {
 			continue
 		}
-		if len(args) == 2 && h[15]&0x80 == 0 {
-			return command.Int(int64(binary.LittleEndian.Uint64(h[8:]))), nil
-		}
 		c.Work(len(h) / stepsOfARow)
 		if err := h.raiseTo(&all); err != nil {
 			return command.Reply{}, err
 		}
 	}
-	return command.Int(estimate(&all)), nil
+	var counts hllHistogram
+	for r := all[:]; len(r) >= 4; r = r[4:] {
+		counts.add(r[0], r[1], r[2], r[3])
+	}
+	return command.Int(counts.estimate()), nil
 }
 
 func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
@@ -372,15 +446,14 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 		}
 		dense = dense || h[4] == hllDense
 		if i == 0 {
-			out = append(make(hll, 0, len(h)+4), h...)
+			out = h
 		}
 	}
-	var err error
 	if dense {
-		if out, err = out.dense(); err != nil {
-			return command.Reply{}, err
-		}
+		return command.OK, c.SetKeepTTL(args[1], out.denseWith(&all).stale())
 	}
+	out = slices.Clone(out)
+	var err error
 	for i, v := range all {
 		if v == 0 {
 			continue

@@ -26,6 +26,12 @@ func (s *walkedStore) Walk(fn func(tx *keyspace.Tx) error) error {
 // does, and is not walked from an end for each question.
 func TestLeaderboard(t *testing.T) {
 	t.Parallel()
+	for _, players := range []int{600, 2500, 6000} {
+		t.Run(strconv.Itoa(players), func(t *testing.T) { playLeaderboard(t, players) })
+	}
+}
+
+func playLeaderboard(t *testing.T, players int) {
 	theirs := redistest.Start(t)
 	store := &walkedStore{Store: startNode(t)}
 	addr := startServer(t, Config{}, store).Addr()
@@ -37,7 +43,6 @@ func TestLeaderboard(t *testing.T) {
 			t.Fatalf("%q answers %.200s, Redis %.200s", args, got, want)
 		}
 	}
-	const players = 6000
 	add := []string{"ZADD", "board"}
 	for i := range players {
 		add = append(add, strconv.Itoa(rnd.IntN(1000)), fmt.Sprint("player", i))
@@ -45,7 +50,7 @@ func TestLeaderboard(t *testing.T) {
 	same(add...)
 	player := func() string { return fmt.Sprint("player", rnd.IntN(players+100)) }
 	score := func() string { return []string{"", "("}[rnd.IntN(2)] + strconv.Itoa(rnd.IntN(1100)-50) }
-	for range 1500 {
+	for range players / 4 {
 		from := rnd.IntN(players)
 		switch rnd.IntN(11) {
 		case 10: // these reads go through the log

@@ -16,14 +16,15 @@ import (
 // state. What it answers is what a walk would find.
 //
 // A range is counted once, in a Snapshot, while writes go on; what they do to it
-// meanwhile is noted and taken in at the end. A Batch, which cannot leave that to a Snapshot,
-// counts it itself when it is asked for the second time.
+// meanwhile is noted and taken in at the end. A Batch cannot leave that to a Snapshot,
+// and reads that are short enough for a View never come to one: these count it themselves
+// when somebody has passed much of it for the second time.
 type counts struct {
 	mu      sync.Mutex
 	ready   []*counted // that asked for last is the last
 	begun   []*counting
 	wanted  []byte    // the prefix of a range that the next Walk is to count; nil: none
-	missed  [][]byte  // the prefixes that a Batch was last asked for in vain
+	missed  [][]byte  // the prefixes of which much was passed lately
 	concern [256]bool // by first byte: any of the ranges has such rows; changed while nobody writes
 }
 
@@ -34,6 +35,11 @@ const (
 	// many pieces are summed up.
 	pieceRows = 64
 	sumPieces = 128
+	// muchPassed is which part of a range is much, 1 of so many: to count it takes at
+	// most so many times as long as what has just been done.
+	muchPassed = 8
+	// mostViewed is how many rows a range has at most that is counted in a View.
+	mostViewed = 4096
 	// mostNoted is how many writes are noted while a range is counted.
 	mostNoted = 1 << 20
 )
@@ -136,9 +142,12 @@ func (c *counts) find(prefix []byte) *counted {
 	return nil
 }
 
-// missedBefore says whether a range was asked for a short while ago, and remembers that it is
-// now. Of more ranges in turn than can be known, none is worth counting. The caller holds mu.
-func (c *counts) missedBefore(prefix []byte) bool {
+// worthCounting says whether much of a range that is not known was passed now and a short
+// while ago. Of more ranges in turn than can be known, none is. The caller holds mu.
+func (c *counts) worthCounting(prefix []byte, passed, all int64) bool {
+	if passed < max(pieceRows, all/muchPassed) || c.find(prefix) != nil {
+		return false
+	}
 	if i := slices.IndexFunc(c.missed, func(p []byte) bool { return bytes.Equal(p, prefix) }); i >= 0 {
 		c.missed = slices.Delete(c.missed, i, i+1)
 		return true
@@ -370,6 +379,20 @@ func (l *live) withCounted(prefix []byte, fn func(r *counted)) (ok bool) {
 	return true
 }
 
+// Passed implements Counter.
+func (l *live) Passed(prefix []byte, some, all int64) {
+	l.counts.mu.Lock()
+	defer l.counts.mu.Unlock()
+	if all > mostViewed || !l.counts.worthCounting(prefix, some, all) {
+		return
+	}
+	done := false
+	r := count(bytes.Clone(prefix), func(from, to []byte, fn func(key, value []byte) bool) { done = l.AscendSoon(from, to, fn) })
+	if done {
+		l.counts.keep(r)
+	}
+}
+
 // Before implements Counter. Whether it knows differs between nodes.
 func (b *Batch) Before(prefix, key []byte) (n int64, ok bool) {
 	ok = b.withCounted(prefix, func(r *counted) { n = r.before(&b.db.view, key) })
@@ -388,16 +411,22 @@ func (b *Batch) withCounted(prefix []byte, fn func(r *counted)) (ok bool) {
 	defer c.mu.Unlock()
 	r := c.find(prefix)
 	if r == nil {
-		if !c.missedBefore(prefix) {
-			return false
-		}
-		r = count(bytes.Clone(prefix), b.Look)
-		c.keep(r)
-		b.uncounted = len(b.undo)
+		return false
 	}
 	r.tidy()
 	fn(r)
 	return true
+}
+
+// Passed implements Counter.
+func (b *Batch) Passed(prefix []byte, some, all int64) {
+	c := b.db.counts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.worthCounting(prefix, some, all) {
+		c.keep(count(bytes.Clone(prefix), b.Look))
+		b.uncounted = len(b.undo)
+	}
 }
 
 // Before implements Counter: the range that the Snapshot is to count is counted
@@ -418,6 +447,9 @@ func (s *Snapshot) At(prefix []byte, n int64) (key []byte, ok bool) {
 	}
 	return r.at(&s.view, n), true
 }
+
+// Passed implements Counter: the next Snapshot counts what this one was asked for.
+func (s *Snapshot) Passed([]byte, int64, int64) {}
 
 // countedRange gives a range that is this Snapshot's own, or nil.
 func (s *Snapshot) countedRange(prefix []byte) *counted {

@@ -16,6 +16,7 @@ func sameAsWalked(r Reader, prefix string, key []byte, n int64) (known bool, err
 	before, known := c.Before([]byte(prefix), key)
 	at, knownAt := c.At([]byte(prefix), n)
 	if !known || !knownAt { // somebody else may have counted it in between
+		c.Passed([]byte(prefix), mostViewed, mostViewed)
 		return false, nil
 	}
 	var wantBefore, i int64
@@ -101,7 +102,7 @@ func TestCountsAreWhatAWalkFinds(t *testing.T) {
 			}
 			write(1 + rnd.IntN(200))
 			if anew || rnd.IntN(12) == 0 { // in the middle of a batch, which may be taken back
-				for range 2 {
+				for range 3 {
 					ask(func(fn func(Reader, State) error) error { return fn(&db.batch, db.state) })
 					db.batch.Set(key(), []byte("v"))
 				}
@@ -316,12 +317,49 @@ func TestWhatIsCountedIsKnownToEveryKindOfReader(t *testing.T) {
 	}
 	db.counts.forget()
 	b := write(0, 100)
-	knows(b)
-	if !knows(b) {
-		t.Error("a batch that has been asked before does not know")
+	if knows(b) || knows(b) || !knows(b) {
+		t.Error("a batch is to know when it has passed the rows twice")
 	}
 	b.Commit(State{Index: 2, Term: 1})
 	if !walkKnows() {
 		t.Error("a walk does not know what a batch has counted")
+	}
+}
+
+// Who writes, or reads in a View, counts a range only if he has just done a good part of that.
+func TestOnlyWhoPassesMuchCounts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		some, all       int64
+		inView, inBatch bool
+	}{
+		{500, 1000, true, true},
+		{100, 1000, false, false},
+		{pieceRows - 1, 2 * pieceRows, false, false},
+		{mostViewed, mostViewed + 1, false, true},
+	} {
+		db := tempDB(t, Options{})
+		set(db, 1, "z1", "v")
+		learns := func(r Reader) bool {
+			for i := range 2 {
+				if _, known := r.(Counter).Before([]byte("z"), []byte("z2")); known {
+					t.Errorf("%d of %d rows passed %d times: the range is counted", c.some, c.all, i)
+				}
+				r.(Counter).Passed([]byte("z"), c.some, c.all)
+			}
+			_, known := r.(Counter).Before([]byte("z"), []byte("z2"))
+			db.counts.forget()
+			return known
+		}
+		var inView bool
+		if err := db.View(func(r Reader, _ State) error { inView = learns(r); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		b := db.Begin()
+		inBatch := learns(b)
+		b.Abort()
+		if inView != c.inView || inBatch != c.inBatch {
+			t.Errorf("%d of %d rows passed twice: counted in a View %v, in a Batch %v", c.some, c.all, inView, inBatch)
+		}
 	}
 }

@@ -86,6 +86,9 @@ type Counter interface {
 	// At gives the key of the n-th of these rows, from 0; nil if there are not so
 	// many.
 	At(prefix []byte, n int64) (key []byte, ok bool)
+	// Passed is told by who got no answer, and had to pass some of all the rows that
+	// begin with prefix. Where that happens again and again they may be counted at once.
+	Passed(prefix []byte, some, all int64)
 }
 
 // Writer changes rows. The table takes over key and value: the caller must

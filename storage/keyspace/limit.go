@@ -63,6 +63,9 @@ func (l *limited) At(prefix []byte, n int64) (key []byte, ok bool) {
 	return keyAt(l.Reader, prefix, n)
 }
 
+// Passed implements storage.Counter.
+func (l *limited) Passed(prefix []byte, some, all int64) { tellPassed(l.Reader, prefix, some, all) }
+
 func (l *limited) end() {
 	l.left = -1
 	panic(tooMuch{})

@@ -505,6 +505,7 @@ func (t *Tx) ZRank(key, member []byte, reverse bool) (rank int64, ok bool, err e
 		from, to = append(me, 0), nil
 	}
 	err = t.zwalk(key, from, to, false, func([]byte, float64) bool { rank++; return true })
+	t.passedMembers(o, rank)
 	return rank, true, err
 }
 

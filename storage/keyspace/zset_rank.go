@@ -13,9 +13,9 @@ import (
 
 const (
 	// manyMembers is how many members make counting worth while.
-	manyMembers = 4096
+	manyMembers = 192
 	// farRank is how many members are passed without it.
-	farRank = 500
+	farRank = 96
 )
 
 // Answering tells a writer whether what it is asked from now on is for a reply alone, and
@@ -24,7 +24,7 @@ func (t *Tx) Answering(only bool) { t.answering = only }
 
 func (t *Tx) mayChange() bool { return t.w != nil && !t.answering }
 
-// countBefore and keyAt ask a Reader that may be a storage.Counter.
+// countBefore, keyAt and tellPassed turn to a Reader that may be a storage.Counter.
 func countBefore(rows storage.Reader, prefix, key []byte) (n int64, ok bool) {
 	if c, can := rows.(storage.Counter); can {
 		return c.Before(prefix, key)
@@ -39,28 +39,54 @@ func keyAt(rows storage.Reader, prefix []byte, n int64) (key []byte, ok bool) {
 	return nil, false
 }
 
+func tellPassed(rows storage.Reader, prefix []byte, some, all int64) {
+	if c, can := rows.(storage.Counter); can {
+		c.Passed(prefix, some, all)
+	}
+}
+
+// counts says whether the table is asked for the ranks of a set, and for which rows.
+func (t *Tx) counts(o *object) (prefix []byte, ok bool) {
+	if t.mayChange() || !o.apart || o.count < manyMembers {
+		return nil, false
+	}
+	return append(appendID(nil, rowZSet, o.id), '1'), true
+}
+
+// passedMembers is called by who has passed members because the table did not know their number.
+func (t *Tx) passedMembers(o *object, members int64) {
+	if prefix, ok := t.counts(o); ok {
+		tellPassed(t.rows, prefix, members, o.count)
+	}
+}
+
 // membersBefore is how many members come before a place, <score 8><member>; ok is
 // false if that is not known.
 func (t *Tx) membersBefore(o *object, place []byte) (n int64, ok bool) {
-	if t.mayChange() || !o.apart || o.count < manyMembers {
+	prefix, ok := t.counts(o)
+	if !ok {
 		return 0, false
 	}
-	prefix := append(appendID(nil, rowZSet, o.id), '1')
 	return countBefore(t.rows, prefix, append(prefix[:len(prefix):len(prefix)], place...))
 }
 
 // placeAt is where the member of a rank stands, if the n members from there on are
 // far from both ends; ok is false if they are not, or it is not known.
 func (t *Tx) placeAt(o *object, rank, n int64, reverse bool) (place []byte, ok bool) {
-	if t.mayChange() || !o.apart || o.count < manyMembers || min(rank, o.count-rank-n) < farRank {
+	far := min(rank, o.count-rank-n)
+	if far < farRank {
+		return nil, false
+	}
+	prefix, ok := t.counts(o)
+	if !ok {
 		return nil, false
 	}
 	if reverse {
 		rank = o.count - 1 - rank
 	}
-	prefix := append(appendID(nil, rowZSet, o.id), '1')
 	key, ok := keyAt(t.rows, prefix, rank)
 	if !ok || len(key) < len(prefix) {
+		t.passedMembers(o, far) // as the caller is about to
 		return nil, false
 	}
 	return key[len(prefix):], true
@@ -80,6 +106,7 @@ func (t *Tx) ZCount(key []byte, min, max float64, minOpen, maxOpen bool) (n int6
 		}
 	}
 	err = t.zwalk(key, from, to, false, func([]byte, float64) bool { n++; return true })
+	t.passedMembers(o, n)
 	return n, err
 }
 

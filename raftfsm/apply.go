@@ -77,6 +77,7 @@ type run struct {
 	lap       time.Duration   // when the request of this node before this one was done; 0: there is none
 	answered  int64           // bytes of replies to writes of the entry
 	read      int             // bytes of replies to reads of the request
+	readAll   int             // … and of the entry
 	looked    keyspace.Tally  // by reads of the request
 	recording bool            // what commands do is told
 	request   uint64          // number of the item's request, from 1, if it is this node's, which wants the replies
@@ -231,7 +232,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, nil // who wants to know reads for himself
 	case write && x.batch.Given()+x.answered > f.most:
 		return command.Fail(command.ErrBusy), nil
-	case !write && x.read > f.mostRead:
+	case !write && (x.read > f.mostRead || x.readAll > 2*f.mostRead):
 		return command.Fail(command.ErrReplyTooLarge), nil
 	}
 	mark, hash := x.batch.Mark(), f.state.Hash
@@ -259,7 +260,8 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	if write {
 		x.answered += int64(reply.Size())
 	} else {
-		x.read += reply.Size()
+		size := reply.Size()
+		x.read, x.readAll = x.read+size, x.readAll+size
 	}
 	if x.recording {
 		if changes := x.tx.Changes(); len(changes) > 0 {

@@ -200,7 +200,7 @@ func TestAnEntryWritesOnlySoMuch(t *testing.T) {
 	}
 }
 
-// What a transaction or the writes of an entry answer together has a bound, and
+// What a transaction, the reads or the writes of an entry answer together has a bound, and
 // whoever takes something away still finds it if it was not given to him.
 func TestRepliesOfAnEntryHaveABound(t *testing.T) {
 	members := []*member{newMember(t, alice), newMember(t, bob)}
@@ -211,12 +211,15 @@ func TestRepliesOfAnEntryHaveABound(t *testing.T) {
 		m.apply(entry(2,
 			request(alice, 1, 2, cmd("GET", "a"), cmd("GET", "a"), cmd("GET", "a"), cmd("SET", "d", "1")),
 			request(alice, 1, 3, cmd("GET", "a"), cmd("GETDEL", "a"), cmd("GETDEL", "b"), cmd("GETDEL", "c")),
+			request(alice, 1, 4, cmd("GET", "c")),
+			request(alice, 1, 5, cmd("GET", "c")),
 		))
 	}
 	members[0].sameAs(members[1])
 	for seq, want := range map[uint64][]string{
 		2: {long, long, command.ErrReplyTooLarge.Error(), "OK"},
 		3: {long, long, long, command.ErrBusy.Error()},
+		5: {command.ErrReplyTooLarge.Error()},
 	} {
 		var got []string
 		for _, r := range members[0].results[resultKey(1, seq)].Replies {

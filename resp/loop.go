@@ -196,8 +196,7 @@ func (s *session) start() step {
 		s.answer()
 		return stepMore
 	}
-	if s.run.reads && !s.run.light(s.run.items) {
-		s.run.apart = true
+	if s.run.reads && s.run.light(s.run.items) < len(s.run.items) {
 		return s.leave()
 	}
 	if s.run.seemVain(s.run.items) {

@@ -3,6 +3,7 @@ package resp
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -76,6 +77,64 @@ func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
 		`:7 +OK [:8 ["n"]] +OK [+OK :1] +OK [:2]`, "[[1] [2] [1] [1]]")
 	play("INCR n, MULTI, GET n, EXEC, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC",
 		`:3 +OK ["3"] +OK +OK +OK [:4]`, "[[1] [1]]")
+}
+
+// Reads between writes go with them where they are short and will stay so. Whatever is
+// not parts a pipeline there, and only there.
+func TestHowFarReadsGoWithWrites(t *testing.T) {
+	store := newFakeStore()
+	srv := startServer(t, Config{}, store)
+	c := dial(t, srv.Addr())
+	c.do(append([]string{"RPUSH", "long"}, make([]string, 2*lightRows)...)...)
+	c.do("HSET", "h", "f", "v")
+	c.do("SET", "large", strings.Repeat("x", lightReply+1))
+	many := func(n int, lines string) string { return strings.Repeat(lines+", ", n) }
+	for _, tc := range []struct{ lines, want string }{
+		{"INCR n, HGETALL h, MGET n h, LRANGE long 0 9, INCR n, XREAD STREAMS s 0, ZRANK z m, INCR n", "[8]"},
+		{"INCR n, HGETALL h, INCR n, LRANGE long 0 -1, HGETALL h, INCR n, HGETALL h, INCR n", "[3 3]"},
+		{"INCR n, GET large, INCR n", "[1 1]"},
+		{"INCR n, DBSIZE, INCR n, SORT long LIMIT 0 0, INCR n", "[1 1 1]"},
+		{"SUNIONSTORE t a b, SCARD t, INCR n, SMEMBERS t, INCR n, DEL a b, SMEMBERS t, INCR n", "[3 5]"},
+		{"INCR n, MULTI, INCR n, HGETALL h, EXEC, MULTI, INCR n, LRANGE long 0 -1, EXEC, INCR n", "[3 2 1]"},
+		{"RENAME h g, MULTI, INCR n, HGETALL g, EXEC, RENAME g h", "[1 3]"},
+		{many(viewReads+1, "GET n") + "INCR n, " + many(viewReads+1, "GET n") + "INCR n, GET n", fmt.Sprintf("[%d]", viewReads+3)},
+	} {
+		store.proposals = nil
+		lines, pipeline := strings.Split(tc.lines, ", "), ""
+		for _, line := range lines {
+			pipeline += frame(strings.Fields(line)...)
+		}
+		c.write(pipeline)
+		for _, line := range lines {
+			if reply := c.read(); reply[0] == '-' {
+				t.Errorf("%s is answered %s", line, reply)
+			}
+		}
+		var parts []int
+		for _, p := range store.proposals {
+			n := 0
+			for _, r := range p {
+				n += len(r.Commands)
+			}
+			parts = append(parts, n)
+		}
+		if fmt.Sprint(parts) != tc.want {
+			t.Errorf("%.200s:\nthe log was given %v commands at a time, want %s", tc.lines, parts, tc.want)
+		}
+	}
+
+	// Each read of several elements may answer all that was written before it.
+	r := run{s: &session{server: srv}}
+	itemOf := func(args ...string) item {
+		return item{entry: srv.catalog.find([]byte(args[0])), args: command.New(args...)}
+	}
+	push := itemOf("RPUSH", "l", strings.Repeat("x", lightGrowth/10))
+	for read, want := range map[string]int{"LRANGE l 0 -1": 1 + 9, "LLEN l": 1 + 50} {
+		items := append([]item{push}, slices.Repeat([]item{itemOf(strings.Fields(read)...)}, 50)...)
+		if got := r.light(items); got != want {
+			t.Errorf("of a long write and 50 times %s, %d go together, want %d", read, got, want)
+		}
+	}
 }
 
 // Reads of a pipeline share one question to the group; local reads ask none.

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"slices"
+
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
@@ -12,51 +14,99 @@ import (
 // into the log with the writes that they stand beside, and this node's state machine
 // carries them out when it comes to them. Others pass over them.
 
-// rides says whether a read may go with writes: it looks at one key, for little, and
+// rides says whether a read is of a kind that may go with writes: it names its keys, and
 // nobody need know of it but the client.
 func (s *session) rides(e *entry) bool {
 	spec := e.spec
-	return spec.First > 0 && spec.First == spec.Last && isFast(e) && !spec.Is(command.Module) &&
+	return (spec.First > 0 || e.movable != nil) && !spec.Is(command.Write) && !spec.Is(command.Module) &&
 		len(s.tx.known) == 0 && s.tracker.Load() == nil && s.server.events.chosen()&redis.EventMiss == 0
 }
 
-// lightReply is how many bytes a read that goes with writes answers at most: they
-// are all in memory before the client is sent the first.
-const lightReply = 4 << 10
+// Whether a read is short is found out by running it on the state as it is before the writes.
+// Another client's write may come in between and make it long; then it holds up this node's
+// state machine, once, as a long read in a transaction does.
+const (
+	// lightRows is how many rows a read that goes with writes looks at at most, and
+	// lightReply how many bytes it answers: all are in memory before the client is sent
+	// the first.
+	lightRows  = 256
+	lightReply = 4 << 10
 
-// lightCalls is how many bytes the arguments of writes and reads that go together have
-// at most: a request has a limit, which a write alone may come close to.
-const lightCalls = 1 << 20
+	// lightCalls is how many bytes the arguments of writes and reads that go together have
+	// at most: a request has a limit, which a write alone may come close to.
+	lightCalls = 1 << 20
 
-// light says whether the reads among items may go with the writes, by what they
-// would answer now.
-func (r *run) light(items []item) (yes bool) {
-	bytes := 0
-	for i := range items {
-		for _, arg := range items[i].args {
-			bytes += len(arg)
+	// lightGrowth is by how many bytes at most the writes may lengthen the replies to all
+	// the reads behind them.
+	lightGrowth = 4 << 20
+)
+
+// ride is what is known of the commands that go together, from the first on.
+type ride struct {
+	s      *session
+	reads  int
+	bytes  int  // of all arguments
+	growth int  // if each read of several elements were to answer all those before it
+	fills  bool // a write may put more into a key than its arguments hold, as RENAME does
+}
+
+// takes says whether a command, or all of a transaction, may go with those before it.
+func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
+	if it.tx != nil {
+		for i := range it.tx.queue {
+			if !d.takes(tx, &it.tx.queue[i]) {
+				return false
+			}
+		}
+		return true
+	}
+	e := it.entry
+	for _, arg := range it.args {
+		d.bytes += len(arg)
+	}
+	if it.writes() {
+		d.fills = d.fills || mayFill(e)
+		return d.reads == 0 || d.bytes <= lightCalls
+	}
+	d.reads++
+	if !e.spec.Is(command.Fast) || e.spec.Is(command.Walks) {
+		if d.growth += d.bytes; d.fills || d.growth > lightGrowth {
+			return false
 		}
 	}
-	if bytes > lightCalls {
+	if d.bytes > lightCalls || !d.s.rides(e) {
 		return false
 	}
-	err := r.s.server.store.View(func(tx *keyspace.Tx) error {
-		for i := range items {
-			it := &items[i]
-			if it.entry == nil || it.writes() {
-				continue
+	tx.Forget()
+	tx.Select(it.db)
+	var reply command.Reply
+	return tx.Within(lightRows, func() { reply = d.s.call(tx, e, it.args) }) && reply.Size() <= lightReply
+}
+
+// mayFill says whether a write may give a key what others have.
+func mayFill(e *entry) bool {
+	switch e.spec.Name {
+	case "DEL", "UNLINK", "MSET", "MSETNX":
+		return false
+	}
+	return e.movable != nil || e.spec.First == 0 || e.spec.First != e.spec.Last
+}
+
+// light says how many items, from the first on, may go into the log together.
+func (r *run) light(items []item) (n int) {
+	d := ride{s: r.s}
+	for more := true; more && n < len(items); {
+		err := r.s.server.store.View(func(tx *keyspace.Tx) error {
+			for enough := d.reads + viewReads; n < len(items) && d.reads < enough; n++ {
+				if more = items[n].entry == nil || d.takes(tx, &items[n]); !more {
+					break
+				}
 			}
-			tx.Forget()
-			tx.Select(it.db)
-			var reply command.Reply
-			if !tx.Within(shortWalk, func() { reply = r.s.call(tx, it.entry, it.args) }) || reply.Size() > lightReply {
-				return nil
-			}
-		}
-		yes = true
-		return nil
-	})
-	return yes && err == nil
+			return nil
+		})
+		more = more && err == nil
+	}
+	return n
 }
 
 // rideTransaction takes MULTI, or the EXEC of a transaction that may go with the writes around
@@ -76,48 +126,39 @@ func (s *session) rideTransaction(e *entry, args [][]byte) bool {
 			s.emitAlone(command.Fail(err))
 			break
 		}
+		tx.placeCommands(s.dbIndex())
 		tx.compose()
 		s.run.join(item{entry: e, args: args, tx: tx}, true)
+		s.run.reads = s.run.reads || slices.ContainsFunc(tx.queue, func(it item) bool { return !it.writes() })
 	default:
 		return false
 	}
 	return true
 }
 
-// transactionRides says whether the open transaction writes, and is all of what would go
-// with writes by itself.
+// transactionRides says whether the open transaction writes, and is all of kinds that
+// go with writes by themselves.
 func (s *session) transactionRides() bool {
 	tx := &s.tx
 	if !tx.open || tx.spoilt || len(tx.known) > 0 || s.tracker.Load() != nil {
 		return false
 	}
-	writes, reads := false, false
+	writes := false
 	for i := range tx.queue {
 		it := &tx.queue[i]
 		write := it.writes()
 		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
 			return false
 		}
-		writes, reads = writes || write, reads || !write
+		writes = writes || write
 	}
-	tx.placeCommands(s.dbIndex())
-	return writes && (!reads || s.run.light(tx.queue))
+	return writes
 }
 
-// inTurn carries out reads and writes one kind after the other.
-func (r *run) inTurn(items []item) {
+// inParts carries out reads and writes in as few steps as they allow.
+func (r *run) inParts(items []item) {
 	for rest := items; len(rest) > 0; {
-		n, known, write := 0, false, false
-		for ; n < len(rest); n++ {
-			it := &rest[n]
-			if it.entry == nil {
-				continue
-			}
-			if known && it.writes() != write {
-				break
-			}
-			known, write = true, it.writes()
-		}
+		n, write := r.nextPart(rest)
 		if write {
 			r.propose(rest[:n])
 		} else {
@@ -127,4 +168,34 @@ func (r *run) inTurn(items []item) {
 		rest = rest[n:]
 	}
 	r.items = items[:0]
+}
+
+// nextPart says how many items go together, from the first on, and whether through the log.
+// Reads behind the last write of a part have nothing to gain there, nor have many before the first.
+func (r *run) nextPart(items []item) (n int, write bool) {
+	first := slices.IndexFunc(items, isWrite)
+	switch {
+	case first < 0:
+		return len(items), false
+	case first > viewReads:
+		return first, false
+	}
+	n = r.light(throughLastWrite(items))
+	switch {
+	case n > first:
+		return len(throughLastWrite(items[:n])), true
+	case needsStore(items[:first]):
+		return first, false
+	}
+	return first + 1, true // a transaction with long reads
+}
+
+func isWrite(it item) bool { return it.entry != nil && it.writes() }
+
+// throughLastWrite cuts off what stands behind the last write.
+func throughLastWrite(items []item) []item {
+	for !isWrite(items[len(items)-1]) {
+		items = items[:len(items)-1]
+	}
+	return items
 }

@@ -24,7 +24,6 @@ type run struct {
 	s     *session
 	write bool // there are writes
 	reads bool // there are reads
-	apart bool // … of which one must not go with writes
 	items []item
 	// current says that a read of this batch needs no ReadIndex: this node has
 	// said that its state holds everything, or a write of the batch was applied
@@ -89,13 +88,9 @@ func (r *run) add(e *entry, args [][]byte) {
 	r.join(item{entry: e, db: r.s.dbIndex(), args: args, tracked: r.s.tracks()}, write)
 }
 
-// join puts an item behind the others, which are carried out first if it cannot go with them.
+// join puts an item behind the others.
 func (r *run) join(it item, write bool) {
-	apart := !write && !r.s.rides(it.entry)
-	if r.write && apart || write && r.apart {
-		r.flush()
-	}
-	r.write, r.reads, r.apart = r.write || write, r.reads || !write, r.apart || apart
+	r.write, r.reads = r.write || write, r.reads || !write
 	r.items = append(r.items, it)
 }
 
@@ -115,8 +110,8 @@ func (r *run) flush() {
 	}
 	items := r.items
 	switch {
-	case r.write && r.reads && (r.apart || !r.light(items)):
-		r.inTurn(items)
+	case r.write && r.reads:
+		r.inParts(items)
 		return
 	case r.write:
 		r.propose(items)
@@ -133,7 +128,7 @@ func (r *run) emit(items []item) {
 		r.emitOne(it)
 		items[i] = item{}
 	}
-	r.items, r.write, r.reads, r.apart = items[:0], false, false, false
+	r.items, r.write, r.reads = items[:0], false, false
 	r.s.tellInvalidations()
 }
 
@@ -542,6 +537,3 @@ const fewArgs = 64
 // shortWalk is how many rows a read may look at while it holds up writers, and
 // the other connections of an event loop.
 const shortWalk = 1000
-
-// isFast says whether a command looks at a few elements only.
-func isFast(e *entry) bool { return e.spec.Is(command.Fast) && !e.spec.Is(command.Walks) }

@@ -38,6 +38,26 @@ func allTurns() []turns {
 	for _, n := range []int{1, 50} {
 		all = append(all, turns{"pipelines of `INCR` and `GET`, four times", n, alternating, 8, 12, nil})
 	}
+	visitors := func(client int) (b []byte) {
+		for i := range 32 {
+			visitor := fmt.Sprintf("guest:%d:%d", client, i)
+			b = slices.Concat(b, command("HSET", visitor, "page", "/cart", "status", "chatting"), command("HGETALL", visitor))
+		}
+		return b
+	}
+	ranks := func(client int) (b []byte) {
+		for i := range 32 {
+			player := fmt.Sprintf("player:%d:%d", client, i)
+			b = slices.Concat(b, command("ZINCRBY", "board", fmt.Sprint(i), player), command("ZREVRANK", "board", player))
+		}
+		return b
+	}
+	for _, n := range []int{1, 50} {
+		all = append(all, turns{"pipelines of `HSET` and `HGETALL`, 32 times", n, visitors, 64, 32 * 10, nil})
+	}
+	for _, n := range []int{1, 50} {
+		all = append(all, turns{"pipelines of `ZINCRBY` and `ZREVRANK`, 32 times", n, ranks, 64, 32 * 3, nil})
+	}
 	limiter := func(client int) (b []byte) {
 		for i := range 16 {
 			counter := fmt.Sprintf("calls:%d:%d", client, i)

@@ -146,7 +146,13 @@ func (b *Batch) put(r row) {
 	if r.value != nil {
 		b.db.gaps.cut(r.key)
 	}
-	former, replaced := b.db.active.set(r)
+	var former []byte
+	var replaced bool
+	if r.value == nil && b.db.active.betterForgotten(r.key) && !b.mayBeBelow(r.key) {
+		former, replaced = b.db.active.forget(r.key)
+	} else {
+		former, replaced = b.db.active.set(r)
+	}
 	u := undo{key: r.key, former: former, replaced: replaced}
 	if b.db.counts.concern[r.key[0]] && b.db.counts.concerns(r.key) {
 		by := b.db.difference(r, former, replaced)
@@ -154,6 +160,24 @@ func (b *Batch) put(r row) {
 		u.rows = int8(by)
 	}
 	b.undo = append(b.undo, u)
+}
+
+// mayBeBelow says whether a tombstone may have something to hide below the active overlay. That of
+// a row that has come and gone since the last checkpoint has not. It does not wait for the disk.
+func (b *Batch) mayBeBelow(key []byte) bool {
+	if b.db.frozen != nil {
+		if value, ok := b.db.frozen.get(key); ok {
+			return value != nil
+		}
+	}
+	if value, ok := b.db.recent.get(key); ok {
+		return value != nil
+	}
+	if b.Cold() {
+		return true
+	}
+	value, done := b.db.base.rows.Get(key, patience{none: true})
+	return value != nil || !done
 }
 
 // Room implements Reader.

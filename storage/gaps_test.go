@@ -221,3 +221,76 @@ func BenchmarkFirstOfAQueue(b *testing.B) {
 		})
 	}
 }
+
+// A queue by priority: rows come where the first ones were, and go again. Each cuts
+// the gap in two, and who has passed one half must not pass the other row by row.
+func TestAGapThatWasCutIsStillKnown(t *testing.T) {
+	const rows, deleted = 5 * mostPassed, 2 * mostPassed
+	db := tempDB(t, Options{})
+	fillQueue(t, db, rows)
+	entry(db, func(b *Batch) {
+		for i := range deleted {
+			b.Delete(fmt.Appendf(nil, "q%06d", i))
+			b.Delete(fmt.Appendf(nil, "q%06d", rows-1-i))
+		}
+		firstRow(b)
+		lastRow(b)
+	})
+	for _, near := range []int{100, rows - 100} {
+		key := fmt.Appendf(nil, "q%06d", near)
+		entry(db, func(b *Batch) {
+			b.Set(key, []byte("urgent"))
+			b.Delete(key)
+		})
+	}
+	err := db.View(func(r Reader, _ State) error {
+		one := func(_, _ []byte) bool { return false }
+		if up, down := r.(Hurried).AscendSoon([]byte("q"), []byte("r"), one), r.(Hurried).DescendSoon([]byte("q"), []byte("r"), one); !up || !down {
+			t.Errorf("the first row is found soon: %v, the last: %v", up, down)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A score changes all the time while its ranks are read: its former rows must not
+// pile up in the readers' way. One that is in the data file is hidden all the same.
+func TestRowsThatComeAndGoLeaveNothing(t *testing.T) {
+	db := tempDB(t, Options{})
+	score := func(i int) []byte { return fmt.Appendf(nil, "q%06d", i) }
+	entry(db, func(b *Batch) { b.Set(score(0), []byte("v")) })
+	checkpoint(t, db)
+	entry(db, func(b *Batch) { b.Set(score(0), []byte("w")) })
+	for i := range 1000 {
+		entry(db, func(b *Batch) {
+			if got := firstRow(b); got != string(score(i)) {
+				t.Errorf("the first row is %s, want %s", got, score(i))
+			}
+			b.Delete(score(i))
+			b.Set(score(i+1), []byte("v"))
+		})
+	}
+	if n := db.Stats().OverlayRows; n != 2 {
+		t.Errorf("%d rows are in memory, want the last one and the tombstone of the first", n)
+	}
+}
+
+// The row below is in none of the usual places: a checkpoint is about to write it.
+func TestARowThatIsFrozenStaysHidden(t *testing.T) {
+	db := tempDB(t, Options{})
+	entry(db, func(b *Batch) { b.Set([]byte("q1"), []byte("v")) })
+	c, err := db.Freeze()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Release()
+	entry(db, func(b *Batch) {
+		b.Set([]byte("q1"), []byte("w"))
+		b.Delete([]byte(firstRow(b)))
+	})
+	if rows := dbContents(t, db); len(rows) != 0 {
+		t.Errorf("what was deleted is there: %v", rows)
+	}
+}

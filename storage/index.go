@@ -30,7 +30,8 @@ type indexed struct {
 	change   uint64 // see shelf.put
 	valueLen uint32
 	keyLen   uint16
-	short    [34]byte
+	again    bool // it has had earlier changes
+	short    [33]byte
 }
 
 // fill makes it that of a row.
@@ -122,13 +123,21 @@ func (x *index) lookUp(key []byte) (p *slots, slot int, ok bool) {
 	return p, slot, ok
 }
 
-// get gives a row's value, nil if it is a tombstone.
-func (x *index) get(key []byte) (value []byte, ok bool) {
+// at gives the row of a key, or nil.
+func (x *index) at(key []byte) *indexed {
 	p, slot, ok := x.lookUp(key)
 	if !ok {
-		return nil, false
+		return nil
 	}
-	return x.row(p.table[slot]).bytes(), true
+	return x.row(p.table[slot])
+}
+
+// get gives a row's value, nil if it is a tombstone.
+func (x *index) get(key []byte) (value []byte, ok bool) {
+	if at := x.at(key); at != nil {
+		return at.bytes(), true
+	}
+	return nil, false
 }
 
 // set puts a row, says where it is, and gives the value that it replaced. Of keys
@@ -142,6 +151,7 @@ func (x *index) set(r row) (at *indexed, former []byte, replaced bool) {
 		at = x.row(p.table[slot])
 		former = at.bytes()
 		at.fill(r)
+		at.again = true
 		return at, former, true
 	}
 	p.fill(slot, hash, x.place(r))

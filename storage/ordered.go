@@ -57,7 +57,7 @@ func (o *ordered) place(c *change, hint *btree.PathHint) {
 	switch {
 	case !c.forget:
 		o.tree.SetHint(c.row, hint)
-	case o.list.n == 0:
+	case !o.list.has(c.key):
 		o.tree.DeleteHint(c.row, hint)
 	default:
 		o.tree.SetHint(row{key: c.key, value: forgotten}, hint)
@@ -86,6 +86,11 @@ func (l *list) at(i int) *row { return &l.pieces[i/listPiece][i%listPiece] }
 // find gives the place of the first row at or after a key.
 func (l *list) find(key []byte) int {
 	return sort.Search(l.n, func(i int) bool { return bytes.Compare(l.at(i).key, key) >= 0 })
+}
+
+func (l *list) has(key []byte) bool {
+	i := l.find(key)
+	return i < l.n && bytes.Equal(l.at(i).key, key)
 }
 
 // orderedCursor walks over rows, in one direction from where it was put. While ok, row

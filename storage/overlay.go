@@ -129,12 +129,22 @@ func (o *overlay) set(r row) (former []byte, replaced bool) {
 	return former, replaced
 }
 
-// forget removes a row as if it had never been set. One of a run comes to
-// light again.
-func (o *overlay) forget(key []byte) {
-	former, ok := o.above(key)
-	if !ok {
-		return
+// betterForgotten says whether a row that is deleted should leave no tombstone, if that has
+// nothing to hide: it was set once, and somebody has read in order since, and will again.
+// Of a row in a list something would stay all the same (forgotten), which no gap leads past.
+func (o *overlay) betterForgotten(key []byte) bool {
+	if o.index == nil {
+		return false
+	}
+	at := o.index.at(key)
+	return at != nil && at.value != nil && !at.again && o.shelf(key).inTree(at.change) && !o.inRun(key)
+}
+
+// forget removes a row as if it had never been set, and gives its value. One of a run
+// comes to light again.
+func (o *overlay) forget(key []byte) (former []byte, ok bool) {
+	if former, ok = o.above(key); !ok {
+		return nil, false
 	}
 	if o.index != nil {
 		o.index.forget(key)
@@ -146,6 +156,7 @@ func (o *overlay) forget(key []byte) {
 	if !o.inRun(key) {
 		o.rows--
 	}
+	return former, true
 }
 
 // shelf gives the shelf that a key belongs on.

@@ -29,6 +29,7 @@ type shelf struct {
 	placed   ordered            // the rows in order
 	recent   changes            // what was written after them
 	first    uint64             // number of the oldest of them; the first of all has number 1
+	listed   uint64             // changes with a lower number may be in the list of placed
 	rows     int                // in order and in recent
 	searches int                // see find
 	byKey    map[string]*change // see find: the last change of each row in recent; nil: it was not made
@@ -83,6 +84,7 @@ func (s *shelf) takeOver(o ordered, first uint64, n int) {
 		s.placed = o
 		s.recent.cut(n)
 		s.first += uint64(n)
+		s.listed = s.first
 	}
 }
 
@@ -117,6 +119,9 @@ func (s *shelf) put(c change, last uint64) (number uint64) {
 	}
 	return number
 }
+
+// inTree says whether the change with this number was brought in order, and is in no list.
+func (s *shelf) inTree(number uint64) bool { return s.listed <= number && number < s.first }
 
 // flood is for a writer of thousands of changes at a time. They are brought in order
 // all together when he is done, which takes a fraction of what it does a few at a time.
@@ -240,7 +245,7 @@ func (s *shelf) fill(n int) {
 	}
 	order := recent.inOrder()
 	if n >= s.manyRows && n >= s.placed.size()/manyRowsPart {
-		s.placed = s.placed.with(&recent, order)
+		s.placed, s.listed = s.placed.with(&recent, order), s.first
 		return
 	}
 	var hint btree.PathHint

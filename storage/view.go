@@ -67,7 +67,7 @@ func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) 
 	}
 	for ok {
 		if m.value == nil {
-			if dead++; dead == 1 {
+			if dead++; mayBeGap(dead, enough) {
 				if gap, known := v.gaps.at(m.key); known {
 					dead, ok = enough, m.first(gap.to)
 					continue
@@ -97,6 +97,13 @@ func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) 
 	return true
 }
 
+// mayBeGap says whether to ask for a gap at a deleted row, of which so many have come in a row; a
+// gap counts as enough of them. It is asked at the first, right behind a gap, which is half
+// of one if a row has come and gone in it, and now and then.
+func mayBeGap(dead, enough int) bool {
+	return dead == 1 || dead%16 == 0 || dead > enough && dead-enough <= 2
+}
+
 // descend is ascend in the other direction.
 func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool) (done bool) {
 	m := newMerge(v, from, to, w.patience)
@@ -117,7 +124,7 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 	}
 	for ok {
 		if m.value == nil {
-			if dead++; dead == 1 {
+			if dead++; mayBeGap(dead, enough) {
 				if gap, known := v.gaps.at(m.key); known {
 					dead, ok = enough, m.last(gap.from)
 					continue

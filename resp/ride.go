@@ -83,10 +83,10 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 	return tx.Within(lightRows, func() { reply = d.s.call(tx, e, it.args) }) && reply.Size() <= lightReply
 }
 
-// mayFill says whether a write may give a key what others have.
+// mayFill says whether a write may give a key many elements that others have.
 func mayFill(e *entry) bool {
 	switch e.spec.Name {
-	case "DEL", "UNLINK", "MSET", "MSETNX":
+	case "DEL", "UNLINK", "MSET", "MSETNX", "LMPOP", "ZMPOP", "XREADGROUP", "LMOVE", "RPOPLPUSH", "SMOVE":
 		return false
 	}
 	return e.movable != nil || e.spec.First == 0 || e.spec.First != e.spec.Last

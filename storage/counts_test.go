@@ -317,7 +317,7 @@ func TestWhatIsCountedIsKnownToEveryKindOfReader(t *testing.T) {
 	}
 	db.counts.forget()
 	b := write(0, 100)
-	if knows(b) || knows(b) || !knows(b) {
+	if got := [...]bool{knows(b), knows(b), knows(b)}; got != [...]bool{false, false, true} {
 		t.Error("a batch is to know when it has passed the rows twice")
 	}
 	b.Commit(State{Index: 2, Term: 1})

@@ -78,6 +78,7 @@ type file struct {
 	// replaced is nil as long as the file has its name. When it ends there is no
 	// time to let the file go slowly.
 	replaced context.Context
+	wanted   func() bool // the disk is about to need the room that it takes; set with replaced
 }
 
 // base is a read transaction of a data file, shared by all readers of one

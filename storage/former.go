@@ -9,7 +9,9 @@ import (
 // left. To unmap and close it at once would take the system some 50 ms for each
 // gigabyte that it keeps of it, in which it does nothing else on that processor,
 // and where several nodes are on one machine all their files tend to go at the
-// same time. So it goes in pieces, with rests: some seconds for each gigabyte.
+// same time. So it goes in pieces, with rests: some seconds for each gigabyte. But writes are
+// admitted as if it were gone (Passing), and may come faster: on a disk that is short of
+// room there are no rests.
 
 const (
 	formerPiece = 4 << 20               // that is taken out of the address space at a time
@@ -66,5 +68,12 @@ func Shed(f *os.File, size int64, rest func(took time.Duration) bool) error {
 
 // rest says false when there is no time for it.
 func (f *file) rest(worked time.Duration) bool {
+	if f.wanted() {
+		return f.replaced.Err() == nil
+	}
 	return rest(f.replaced, max(formerRest, restFactor*worked))
 }
+
+// shortOfRoom says whether the disk may not hold what the next checkpoint writes: rows go
+// into the log, the journal and the data file.
+func (db *DB) shortOfRoom() bool { return db.spare(3*db.opt.OverlayHard) != nil }

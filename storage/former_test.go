@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // A data file that was compacted stays for who reads it still, goes when he has
@@ -82,6 +84,35 @@ func TestAFormerFileGoesWithItsLastReader(t *testing.T) {
 				t.Errorf("the file has %d bytes, want %d", got, want)
 			}
 		})
+	}
+}
+
+// Writes are admitted as if a former file were gone, so it must not take its time
+// when they need its room.
+func TestAFormerFileDoesNotRestOnADiskThatFillsUp(t *testing.T) {
+	t.Parallel()
+	var free atomic.Int64
+	free.Store(1 << 40)
+	db := tempDB(t, Options{CompactBytes: -1, Disk: func() Disk { return Disk{Total: 1 << 40, Free: free.Load()} }})
+	set(db, 1, "k", "v")
+	checkpoint(t, db)
+	former := db.file
+	if _, err := db.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if former.wanted() {
+		t.Error("its room is wanted on an empty disk")
+	}
+	free.Store(db.opt.OverlayHard)
+	goesOn := make(chan bool, 1)
+	go func() { goesOn <- former.rest(time.Hour) }()
+	select {
+	case inPieces := <-goesOn:
+		if !inPieces {
+			t.Error("it goes at once, and holds up all who sync")
+		}
+	case <-time.After(time.Minute):
+		t.Error("it rests")
 	}
 }
 

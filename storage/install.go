@@ -244,7 +244,7 @@ func (db *DB) swapFile(tmp string) (*file, *base, error) {
 	if err := replaceFile(tmp, path); err != nil {
 		return nil, nil, err
 	}
-	db.file.replaced = db.ctx // before the last reference to it is given up
+	db.file.replaced, db.file.wanted = db.ctx, db.shortOfRoom // before the last reference to it is given up
 	db.crash("file-renamed")
 	// It belongs to the file before. If it survives, it is known for that.
 	if err := db.removeJournal(); err != nil {

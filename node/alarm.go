@@ -91,6 +91,8 @@ func (n *Node) setAlarm(ctx context.Context, id, reason string) error {
 
 // heedAlarms makes this member do what the state says about alarms.
 func (n *Node) heedAlarms() {
+	n.heeding.Lock() // or who has read the state earlier may have the last word
+	defer n.heeding.Unlock()
 	var now []Alarm
 	for _, s := range n.servers() {
 		b := n.field(alarmsKey, string(s.ID))

@@ -16,8 +16,11 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	measuring := flag.Lookup("test.bench").Value.String() != ""
 	if slowness == 1 && !measuring && os.Getenv("TMPDIR") == "" && folder.DiskOf(memory).Free > 4<<30 {
-		if err := os.Setenv("TMPDIR", memory); err != nil {
-			panic(err)
+		if dir, err := os.MkdirTemp(memory, "parlor"); err == nil { // else the disk will do
+			defer os.RemoveAll(dir)
+			if err := os.Setenv("TMPDIR", dir); err != nil {
+				panic(err)
+			}
 		}
 	}
 	m.Run()

@@ -73,6 +73,7 @@ type Node struct {
 	tight        time.Time               // when there was too little room; guarded by looking
 	giving       atomic.Bool             // free pages of the table back to the disk
 	alarms       atomic.Pointer[[]Alarm] // of all members; nil or empty: none
+	heeding      sync.Mutex              // of who sets alarms
 	inQuarantine wards                   // other members, while this one leads
 	undecided    time.Time               // since when comparing has found no majority
 	scrub        scrubber

@@ -185,7 +185,8 @@ func TestRemovingTakesLittleRoomOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	const rows = 3000
 	grown := func(t *testing.T, disk Disk) (part float64) {
-		db := tempDB(t, Options{CompactBytes: -1, Disk: func() Disk { return disk }, steps: steps{rows: 50}, light: true})
+		var more atomic.Int64 // for the compaction
+		db := tempDB(t, Options{CompactBytes: -1, Disk: func() Disk { return Disk{disk.Total, disk.Free + more.Load()} }, steps: steps{rows: 50}, light: true})
 		db.hasty.Add(1)
 		b := db.Begin()
 		for i := range 3 * rows {
@@ -193,11 +194,11 @@ func TestRemovingTakesLittleRoomOnAFullDisk(t *testing.T) {
 		}
 		b.Commit(State{Index: 1, Term: 1})
 		checkpoint(t, db)
-		disk.Free += 1 << 30
+		more.Store(1 << 30)
 		if _, err := db.Compact(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		disk.Free -= 1 << 30
+		more.Store(0)
 		before := db.Stats().FileBytes
 		b = db.Begin()
 		for i := range rows {

@@ -61,9 +61,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 		return true
 	}
 	e := it.entry
-	for _, arg := range it.args {
-		d.bytes += len(arg)
-	}
+	d.bytes += it.argBytes()
 	if it.writes() {
 		d.fills = d.fills || mayFill(e)
 		return d.reads == 0 || d.bytes <= lightCalls

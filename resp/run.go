@@ -59,12 +59,18 @@ type item struct {
 
 func (it *item) writes() bool { return it.tx != nil || it.entry.writes(it.args) }
 
+// argBytes is how long the arguments of a command are.
+func (it *item) argBytes() (n int) {
+	for _, arg := range it.args {
+		n += len(arg)
+	}
+	return n
+}
+
 // argBytes is how long all arguments of some commands are.
 func argBytes(items []item) (n int) {
 	for i := range items {
-		for _, arg := range items[i].args {
-			n += len(arg)
-		}
+		n += items[i].argBytes()
 	}
 	return n
 }

@@ -218,23 +218,11 @@ func (h hll) mergeRuns(at int) hll {
 
 // promote makes the string dense and raises a register.
 func (h hll) promote(register, value int) (_ hll, changed bool, err error) {
-	d, err := h.dense()
-	if err != nil {
-		return h, false, err
-	}
-	return d.raise(register, value)
-}
-
-// dense gives the dense form.
-func (h hll) dense() (hll, error) {
-	if h[4] == hllDense {
-		return h, nil
-	}
 	var all [hllRegisters]byte
 	if err := h.raiseTo(&all); err != nil {
-		return nil, err
+		return h, false, err
 	}
-	return h.denseWith(&all), nil
+	return h.denseWith(&all).raise(register, value)
 }
 
 // denseWith gives a dense string with the header of this one, and these registers.

@@ -25,6 +25,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"sort"
 	"strings"
@@ -66,7 +67,8 @@ func main() {
 	bulk := flag.Bool("bulk", false, "with -single: a million keys that are mostly new")
 	fanout := flag.Bool("fanout", false, "with -single: messages to subscribers, rounds of -seconds")
 	turns := flag.Bool("turns", false, "with -single: pipelines that turn from writing to reading, and workers of a queue, rounds of -seconds")
-	only := flag.String("only", "", "measure rows with this in their names alone")
+	only := regexp.MustCompile("")
+	flag.TextVar(only, "only", only, "measure rows alone whose names match this regular expression")
 	flag.Parse()
 	if *single {
 		compare := func() error { return compareSingle(smallLoads(), *rounds, *requests) }
@@ -88,7 +90,7 @@ func main() {
 		}
 		return
 	}
-	if err := run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, *only, *clients, *seconds, *rounds); err != nil {
+	if err := run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, only, *clients, *seconds, *rounds); err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
@@ -97,7 +99,7 @@ func main() {
 // programs are paths; those of uhaha and rqlite may be empty.
 type programs struct{ parlor, etcd, uhaha, rqlite string }
 
-func run(p programs, only string, clients, seconds, rounds int) error {
+func run(p programs, only *regexp.Regexp, clients, seconds, rounds int) error {
 	for _, path := range []*string{&p.parlor, &p.uhaha, &p.rqlite} {
 		if *path == "" {
 			continue
@@ -127,7 +129,7 @@ func run(p programs, only string, clients, seconds, rounds int) error {
 				i = len(rows) - 1 - i
 			}
 			r := &rows[i]
-			if !strings.Contains(r.name, only) {
+			if !only.MatchString(r.name) {
 				continue
 			}
 			f, err := measure(r.make(), clients, time.Duration(seconds)*time.Second)

@@ -72,10 +72,13 @@ func fieldTime(arg []byte, name string, scale, base int64) (int64, error) {
 	return when*scale + base, nil
 }
 
-// hashOnly is an error if there is something else at a key.
+// hashOnly is an error if there is something else at a key. It does not ask for the
+// length, for which all fields are passed that wait to be swept.
 func hashOnly(c *command.Call, key []byte) error {
-	_, err := c.HLen(key)
-	return err
+	if typ := c.Type(key); typ != keyspace.None && typ != keyspace.Hash {
+		return keyspace.ErrWrongType
+	}
+	return nil
 }
 
 func hexpire(name string, scale int64, relative bool) handler {

@@ -65,14 +65,20 @@ func TestQuestionsAboutAPartLookAtThatPart(t *testing.T) {
 	o.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">")
 	o.do("SETBIT", "bits", "800000000", "1")
 	o.do("SETBIT", "bits", "77", "1")
+	o.do("HSET", "hash", "stays", "v")
+	for i := range many {
+		o.do("HSETEX", "hash", "PX", "1", "FIELDS", "1", strconv.Itoa(i), "v")
+	}
+	o.state.Now++ // they wait to be swept
 	for line, rows := range map[string]int{
-		"KEYS key:123*":         20,
-		"KEYS key:12[34]?":      200,
-		"KEYS stream":           10,
-		"SCAN 0 COUNT 100":      110,
-		"XPENDING stream g":     10,
-		"BITPOS bits 1":         1000,
-		"BITPOS bits 1 -100 -1": 10,
+		"HTTL hash FIELDS 1 stays": 10,
+		"KEYS key:123*":            20,
+		"KEYS key:12[34]?":         200,
+		"KEYS stream":              10,
+		"SCAN 0 COUNT 100":         110,
+		"XPENDING stream g":        10,
+		"BITPOS bits 1":            1000,
+		"BITPOS bits 1 -100 -1":    10,
 	} {
 		args, tx := command.New(strings.Fields(line)...), o.state.Read()
 		if !tx.Within(rows, func() {

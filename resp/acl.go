@@ -83,7 +83,8 @@ func (s *Server) loadACL(self *session) {
 	a.loading.Lock()
 	defer a.loading.Unlock()
 	texts := map[string]string{}
-	err := s.store.View(func(tx *keyspace.Tx) error {
+	err := s.look(func(tx *keyspace.Tx) error {
+		clear(texts)
 		tx.Select(0)
 		var names [][]byte
 		tx.EachKey([]byte(aclPrefix), func(key []byte, typ keyspace.Type) bool {

@@ -9,7 +9,6 @@ import (
 	"github.com/parlorchat/parlor/metric/memory"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
-	"github.com/parlorchat/parlor/storage/redis"
 )
 
 func memoryCommands() []local {
@@ -44,21 +43,16 @@ func memoryStats(s *session, _ [][]byte) (command.Reply, error) {
 		b("clients.slaves"), n(0), b("clients.normal"), n(m.clients), b("cluster.links"), n(0), b("aof.buffer"), n(0),
 		b("lua.caches"), n(0), b("functions.caches"), n(0),
 	}
-	keys := int64(0)
-	err := s.server.store.View(func(tx *keyspace.Tx) error {
-		for db := range uint8(keyspace.Databases) {
-			tx.Select(db)
-			count, expires := redis.Count(tx)
-			if keys += count; count > 0 {
-				out = append(out, b("db."+strconv.Itoa(int(db))), command.Map(
-					b("overhead.hashtable.main"), n(count*rowOverhead), b("overhead.hashtable.expires"), n(expires*rowOverhead),
-					b("overhead.hashtable.slot-to-keys"), n(0)))
-			}
-		}
-		return nil
-	})
+	all, err := s.countKeys()
 	if err != nil {
-		return command.Reply{}, storeError(err, command.ErrUnconfirmed)
+		return command.Reply{}, err
+	}
+	keys := int64(0)
+	for _, c := range all {
+		keys += c.keys
+		out = append(out, b("db."+strconv.Itoa(int(c.db))), command.Map(
+			b("overhead.hashtable.main"), n(c.keys*rowOverhead), b("overhead.hashtable.expires"), n(c.expires*rowOverhead),
+			b("overhead.hashtable.slot-to-keys"), n(0)))
 	}
 	rss := int64(memory.Resident())
 	ratio := func(of, to int64) command.Reply { return command.Double(float64(of) / float64(max(to, 1))) }

@@ -353,23 +353,40 @@ func infoParlor(_ *session, f *infoFields) error {
 
 // infoKeyspace shows this node's state: INFO answers without a leader too.
 func infoKeyspace(s *session, f *infoFields) error {
-	err := s.server.store.View(func(tx *keyspace.Tx) error {
+	all, err := s.countKeys()
+	for _, c := range all {
+		f.add(fmt.Sprintf("db%d", c.db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", c.keys, c.expires, c.ttl))
+	}
+	return err
+}
+
+// keyCount is how many keys a database has, how many of them expire, and after how many ms, about.
+type keyCount struct {
+	db                 uint8
+	keys, expires, ttl int64
+}
+
+// countKeys gives the databases that have keys. That takes long where many were just
+// written, or have just expired.
+func (s *session) countKeys() (all []keyCount, err error) {
+	err = s.server.look(func(tx *keyspace.Tx) error {
+		all = all[:0]
 		for db := range uint8(keyspace.Databases) {
 			tx.Select(db)
-			if keys, expires := redis.Count(tx); keys > 0 {
-				ttl := int64(0)
-				if expires > 0 {
-					ttl = redis.AverageTTL(tx, s.rng())
-				}
-				f.add(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", keys, expires, ttl))
+			c := keyCount{db: db}
+			if c.keys, c.expires = redis.Count(tx); c.expires > 0 {
+				c.ttl = redis.AverageTTL(tx, s.rng())
+			}
+			if c.keys > 0 {
+				all = append(all, c)
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return storeError(err, command.ErrUnconfirmed)
+		return nil, storeError(err, command.ErrUnconfirmed)
 	}
-	return nil
+	return all, nil
 }
 
 // status tells the state of the group; false: nobody knows it.

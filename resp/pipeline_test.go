@@ -204,6 +204,7 @@ func TestLongReadsWalk(t *testing.T) {
 		{0, "ZRANGEBYSCORE ranked 7 9"}, {0, "ZRANGE ranked 0 9"}, {0, "ZREVRANGE ranked 0 9 WITHSCORES"}, {1, "ZRANGE ranked 0 -1"},
 		{0, "SRANDMEMBER set 5"}, {1, "SRANDMEMBER set -5000"}, {1, "BITCOUNT string"}, {0, "STRLEN string"},
 		{0, "LCS text k"}, {1, "LCS text other"}, {1, "HMGET small" + strings.Repeat(" f", shortWalk)},
+		{0, "INFO"}, {0, "MEMORY STATS"},
 	} {
 		before := store.walks
 		c.do(strings.Fields(tc.line)...)
@@ -236,6 +237,37 @@ func TestLongReadsWalk(t *testing.T) {
 		hits, misses = stats.Hits.Load()-hits, stats.Misses.Load()-misses
 		if got := store.walks - before; got != tc.walks || hits != tc.hits || hits+misses != tc.keys {
 			t.Errorf("%q walked %d times, want %d, and found %d of %d keys, want %d of %d", tc.transaction, got, tc.walks, hits, hits+misses, tc.hits, tc.keys)
+		}
+	}
+}
+
+// Monitoring asks for the number of keys all the time, for which those are passed that have
+// expired and are not removed yet.
+func TestCountingKeysHoldsNoWritersUp(t *testing.T) {
+	store := newFakeStore()
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	c.do("SET", "stays", "v")
+	c.do("SELECT", "3")
+	c.do("SET", "stays", "v")
+	for i := range shortWalk + 1 {
+		c.do("SET", fmt.Sprint("brief", i), "v", "PX", "1")
+	}
+	for c.do("EXISTS", fmt.Sprint("brief", shortWalk)) != ":0" {
+		time.Sleep(time.Millisecond)
+	}
+	for line, once := range map[string][]string{
+		"INFO keyspace": {"db0:keys=1,expires=0", "db3:keys=1,expires=0"},
+		"MEMORY STATS":  {"db.0", "db.3"},
+	} {
+		before := store.walks
+		got := c.do(strings.Fields(line)...)
+		if n := store.walks - before; n != 1 {
+			t.Errorf("%s walked %d times", line, n)
+		}
+		for _, want := range once {
+			if strings.Count(got, want) != 1 {
+				t.Errorf("%s does not say %s once: %s", line, want, got)
+			}
 		}
 	}
 }

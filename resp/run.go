@@ -540,6 +540,20 @@ func (s *session) call(tx *keyspace.Tx, e *entry, args [][]byte) command.Reply {
 // fewArgs is how many arguments are no work to speak of.
 const fewArgs = 64
 
+// look runs fn on this node's state at one instant, for who cannot know how long it takes:
+// in a View if it is short, else once more from its beginning in a Walk.
+func (s *Server) look(fn func(tx *keyspace.Tx) error) error {
+	done := false
+	err := s.store.View(func(tx *keyspace.Tx) (err error) {
+		done = tx.Within(shortWalk, func() { err = fn(tx) })
+		return err
+	})
+	if done || err != nil {
+		return err
+	}
+	return s.store.Walk(fn)
+}
+
 // shortWalk is how many rows a read may look at while it holds up writers, and
 // the other connections of an event loop.
 const shortWalk = 1000

@@ -1,29 +1,18 @@
 package storage
 
-import (
-	"runtime"
-	"time"
-)
+import "time"
 
 // Rows are brought into order by who needs it, see shelf. Those who must not take
 // long leave it to others: readers in a hurry to who reads a Snapshot, and writers,
 // who cannot be sent away, to a goroutine of the table's that is ahead of them.
 
-// tidy brings the shelf in order that a reader has found to be in none, a little at a
-// time, so that writers come in between.
+// tidy brings the shelf in order that a reader has found to be in none.
 func (db *DB) tidy() {
 	if i := int(db.disordered.Swap(0)) - 1; i >= 0 {
-		for db.tidySome(i) {
-			runtime.Gosched()
+		if s, _, n, _ := db.unordered(byte(i)); n > fewRecent {
+			db.orderBeside(s)
 		}
 	}
-}
-
-func (db *DB) tidySome(shelf int) (more bool) {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
-	s := db.active.shelves[shelf]
-	return s != nil && s.orderSome()
 }
 
 const (
@@ -102,6 +91,7 @@ func (db *DB) orderBeside(s *shelf) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	s.takeOver(c.placed, first, n)
+	db.copied = nil // or who shares it would do the same again
 }
 
 // tellDisorder is called with mu held.

@@ -8,7 +8,7 @@ import (
 )
 
 // orderRows is more than what may wait to be brought into order.
-const orderRows = fewRecent + 2*orderStep
+const orderRows = fewRecent + 512
 
 // setAll writes rows of one kind, out of order, all with the same value.
 func setAll(db *DB, version int) {

@@ -160,18 +160,6 @@ func (s *shelf) ready() bool {
 	return s.recent.n <= fewRecent
 }
 
-// orderStep is how many writes orderSome moves.
-const orderStep = 256
-
-// orderSome does part of what sorted does, and says whether more is left than
-// need be.
-func (s *shelf) orderSome() (more bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fill(min(orderStep, s.recent.n))
-	return s.recent.n > fewRecent
-}
-
 // sorted gives everything in order. Who has it must not use it after the next
 // write.
 func (s *shelf) sorted() *ordered {

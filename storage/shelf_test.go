@@ -294,8 +294,7 @@ func benchCopiedGet(b *testing.B, gets int) {
 			s.put(change{row: row{key: benchKey((i*50 + k) * 7919 % 100_000)}}, 0)
 		}
 		if !s.ready() {
-			for s.orderSome() {
-			}
+			s.fill(s.recent.n)
 		}
 		c := s.copy()
 		for k := range gets {

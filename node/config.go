@@ -52,6 +52,8 @@ type Options struct {
 	// Tick is proposed by the leader about once a second while Due says that
 	// something waits for the time to pass. Nil: never.
 	Tick command.Args
+	// TickSweeps is how many keys and fields one Tick removes if enough have expired; 0: none.
+	TickSweeps int64
 	// Due looks at the state: is there anything for Tick to do now?
 	Due func(tx *keyspace.Tx) bool
 

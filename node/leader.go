@@ -2,15 +2,11 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/raftfsm"
-	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // leadership is what this member is as a leader. It counts as one only after
@@ -164,67 +160,4 @@ func (n *Node) takeOffice(term uint64) {
 // writeNothing appends an entry without commands to the log of this leader.
 func (n *Node) writeNothing() raft.ApplyFuture {
 	return n.raft.ApplyLog(raft.Log{Data: raftfsm.EncodeParts(n.clock.now(), newSeed(), 0, nil)}, 0)
-}
-
-// tick proposes the passing of time, while something waits for it.
-func (n *Node) tick(ctx context.Context) {
-	if len(n.opt.Tick) == 0 || !n.resume(ctx) {
-		return
-	}
-	every := time.NewTicker(n.opt.Timing.Tick)
-	defer every.Stop()
-	for {
-		for range ticksAtOnce {
-			if !n.due() || !n.tickOnce(ctx) || n.opt.Due == nil {
-				break // nothing is left, or nobody knows
-			}
-		}
-		select {
-		case <-every.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// ticksAtOnce is how many ticks one look at what is due may lead to. A tick does
-// a bounded part of it, and what expires is written faster than one part a
-// second.
-const ticksAtOnce = 50
-
-// tickOnce proposes a tick and says whether it did something.
-func (n *Node) tickOnce(ctx context.Context) bool {
-	r := n.Propose(ctx, []command.Request{{Commands: []command.Args{n.opt.Tick}}})[0]
-	return r.Err == nil && len(r.Replies) == 1 && r.Replies[0].Int > 0
-}
-
-// resume proposes Options.Resume until it is done or the leadership lost.
-func (n *Node) resume(ctx context.Context) bool {
-	for len(n.opt.Resume) > 0 {
-		r := n.Propose(ctx, []command.Request{{Commands: []command.Args{n.opt.Resume}}})[0]
-		switch {
-		case ctx.Err() != nil || errors.Is(r.Err, command.ErrClosing):
-			return false
-		case r.Err != nil:
-			n.log.Warn("a new leader could not take up the time", "err", r.Err)
-			continue
-		}
-		if err := r.Replies[0].Err(); err != nil {
-			n.log.Error("a new leader could not take up the time", "err", err)
-		}
-		return true
-	}
-	return true
-}
-
-func (n *Node) due() bool {
-	if n.opt.Due == nil {
-		return true
-	}
-	due := false
-	err := n.look(func(tx *keyspace.Tx) error {
-		due = n.opt.Due(tx)
-		return nil
-	})
-	return err == nil && due
 }

@@ -74,6 +74,7 @@ type FSM struct {
 	level   atomic.Int64 // as readers see it; the state machine's own is in call
 	skipped atomic.Uint64
 	expired atomic.Int64
+	timed   atomic.Int64
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
@@ -150,6 +151,10 @@ func (f *FSM) Skipped() uint64 { return f.skipped.Load() }
 // Expired counts the keys that were removed since the start because their time
 // had come.
 func (f *FSM) Expired() int64 { return f.expired.Load() }
+
+// Timed counts the keys and fields that were given a time to expire since the start, as
+// keyspace.Tx.Timed does.
+func (f *FSM) Timed() int64 { return f.timed.Load() }
 
 // Record turns on or off that Effects is told. What is committed after Record
 // has returned is told.

@@ -103,6 +103,7 @@ func (s *server) open(httpAddr, respAddr string) error {
 	opts.HTTP, opts.RESP = s.o.publicURL(httpAddr), respAddr
 	opts.Resume = core.SystemResume{}.Args()
 	opts.Tick = core.SystemTick{Limit: tickLimit}.Args()
+	opts.TickSweeps = tickLimit
 	opts.Due = s.due
 	opts.Drained = s.drained
 	var err error

@@ -169,6 +169,8 @@ func (t *Tx) setTime(o *object, field []byte, at int64) {
 	if was != 0 {
 		t.dropRow(o, fieldAtRow(nil, o.id, was, field), nil)
 		o.timed--
+	} else {
+		t.timed++
 	}
 	if at == 0 {
 		t.dropRow(o, row, old)

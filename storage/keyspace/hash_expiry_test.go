@@ -1,6 +1,7 @@
 package keyspace_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -395,4 +396,45 @@ func TestSweepsTakeFieldsSomeAtATime(t *testing.T) {
 	if n, _ := s.Read().HLen(b("some")); n != 1 || !s.Read().Inlined(b("some")) {
 		t.Errorf("%d fields are left, want 1, in one row", n)
 	}
+}
+
+// What is given a time is counted once, since it is swept once; sweeping gives none.
+func TestWhatIsGivenATimeIsCounted(t *testing.T) {
+	s := keyspacetest.State{Now: 1000}
+	counts := func(what string, want int64, fn func(tx *keyspace.Tx) error) {
+		t.Helper()
+		if err := s.Write(func(tx *keyspace.Tx) error {
+			err := fn(tx)
+			if got := tx.Timed(); got != want {
+				t.Errorf("%s: %d were given a time, want %d", what, got, want)
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var fields [][]byte
+	counts("no times", 0, func(tx *keyspace.Tx) (err error) {
+		for n := 0; n < 200 && err == nil; n++ {
+			fields = append(fields, fmt.Append(nil, n))
+			_, err = tx.HSet(b("hash"), fields[n], b("v"))
+		}
+		return err
+	})
+	expire := func(at int64) func(*keyspace.Tx) error {
+		return func(tx *keyspace.Tx) error {
+			_, err := tx.HExpire(b("hash"), fields[:100], func(int64) (int64, bool) { return at, true })
+			return errors.Join(err, tx.SetEx(b("key"), b("v"), at))
+		}
+	}
+	counts("a key and fields", 101, expire(2000))
+	counts("the same, later", 0, expire(3000))
+	counts("a copy", 100, func(tx *keyspace.Tx) error { return tx.Copy(b("hash"), 0, b("copy")) })
+	s.Now = 3000
+	counts("a sweep", 0, func(tx *keyspace.Tx) error {
+		if n := tx.Sweep(150); n != 150 {
+			t.Errorf("%d were swept", n)
+		}
+		return nil
+	})
 }

@@ -91,6 +91,7 @@ func (t *Tx) Copy(from []byte, db uint8, to []byte) error {
 			return err
 		}
 		t.copyRows(o, &c)
+		t.timed += c.timed
 	}
 	*dst = c
 	t.save(dst)

@@ -300,6 +300,9 @@ func (t *Tx) indexTimes(o *object, r *storage.Room) {
 		if gone != 0 {
 			t.w.Set(timeRow(rowExpiry, gone, o.row, o.head), o.goneBy())
 		}
+		if o.storedGone == 0 {
+			t.timed++
+		}
 	}
 	if wake := o.wake(); wake != o.storedWake {
 		if o.storedWake != 0 {

@@ -116,6 +116,7 @@ type Tx struct {
 	limit    limited            // readers: see Within
 	expected expected           // see Expect
 	lapsed   int64              // writers: see Lapsed
+	timed    int64              // writers: see Timed
 	touched  []string
 
 	answering bool   // writers: see Answering
@@ -322,6 +323,10 @@ func (t *Tx) Tally() Tally {
 
 // Lapsed is how many keys a writer has removed because their time had come.
 func (t *Tx) Lapsed() int64 { return t.lapsed }
+
+// Timed is to how many keys, and fields of large hashes, a writer has given a time that had
+// none, also if that was undone: so much more may be for Sweep to do. Sweep itself gives none.
+func (t *Tx) Timed() int64 { return t.timed }
 
 // read gives the object at a key for reading, nil if there is none.
 func (t *Tx) read(key []byte, typ Type) (*object, error) {

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
+
+// What one tick leaves is not left to the next look, which may be far away.
+func TestTicksFollowEachOtherWhileMuchIsDue(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, func(o *Options) {
+		o.Tick = command.New("INCR", "ticks")
+		o.Timing.Tick = time.Hour
+		o.Due = func(tx *keyspace.Tx) bool {
+			v, _, _ := tx.Get([]byte("ticks"))
+			return len(v) == 0 || v[0] < '5'
+		}
+	})
+	g.wait("five ticks", func() bool { return get(t, g.members[0], "ticks") == "5" })
+}
+
+func TestTheClockTicksWhileSomethingIsDue(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) { o.Tick = command.New("INCR", "ticks") })
+	g.wait("two ticks", func() bool {
+		n, _ := strconv.Atoi(get(t, g.members[0], "ticks"))
+		return n >= 2
+	})
+}
+
+// sweepsFew is how many keys a tick of a sweeper removes.
+const sweepsFew = 3
+
+// sweeper is a group of one whose ticks remove what has expired, when the test says so.
+type sweeper struct {
+	*Node
+	looking atomic.Bool
+	made    atomic.Int64
+	swept   atomic.Int64
+	// before is carried out before the first tick of each entry, as what clients had sent.
+	before func(c *command.Call) error
+}
+
+// makeBrief makes keys that expire after a millisecond.
+func (s *sweeper) makeBrief(c *command.Call, n int) error {
+	for range n {
+		if err := c.SetEx(fmt.Append(nil, "brief", s.made.Add(1)), []byte("v"), c.Now+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sweeper) left() int64 { return s.made.Load() - s.swept.Load() }
+
+func newSweeper(t *testing.T, s *sweeper) *sweeper {
+	var entry uint64
+	brief := func(c *command.Call, args [][]byte) (command.Reply, error) {
+		n, _ := strconv.Atoi(string(args[1]))
+		return command.OK, s.makeBrief(c, n)
+	}
+	tick := func(c *command.Call, _ [][]byte) (_ command.Reply, err error) {
+		if s.before != nil && c.Index != entry {
+			entry, err = c.Index, s.before(c)
+		}
+		n := int64(c.Sweep(sweepsFew))
+		s.swept.Add(n)
+		return command.Int(n), err
+	}
+	var looked atomic.Bool
+	g := form(t, 1, func(o *Options) {
+		specs := []command.Spec{{Name: "BRIEF", Arity: 2, Flags: command.Write, Run: brief}, {Name: "TICK", Arity: 1, Flags: command.Write, Run: tick}}
+		for _, spec := range table().All() {
+			specs = append(specs, *spec)
+		}
+		o.Table = command.NewTable(specs)
+		o.Tick, o.TickSweeps, o.Timing.Tick = command.New("TICK"), sweepsFew, time.Hour
+		o.Due = func(*keyspace.Tx) bool {
+			defer looked.Store(true)
+			return s.looking.Load()
+		}
+	})
+	g.wait("the leader's own look, the last for an hour", looked.Load)
+	s.Node = g.members[0]
+	return s
+}
+
+// expire makes so many keys, and waits until they have expired.
+func (s *sweeper) expire(t *testing.T, n int) {
+	must(t, s.write(t.Context(), command.New("BRIEF", strconv.Itoa(n))))
+	for made := s.db.State().Clock; s.db.State().Clock <= made; {
+		must(t, s.write(t.Context(), command.New("NOW")))
+	}
+}
+
+// lookOnce is what the leader does each second.
+func (s *sweeper) lookOnce(t *testing.T, paid *tickPay) {
+	s.looking.Store(true)
+	defer s.looking.Store(false)
+	s.tickWhileDue(t.Context(), paid)
+}
+
+// Keys that were written long ago and expire together go a part at a time. Those of clients who write
+// more than that go as fast as they come.
+func TestWritersPayForTicks(t *testing.T) {
+	t.Parallel()
+	const quiet = freeTicks * sweepsFew
+	s := newSweeper(t, new(sweeper))
+	s.expire(t, 3*quiet)
+	paid := s.newTickPay()
+	if s.lookOnce(t, paid); s.left() != 2*quiet {
+		t.Errorf("%d keys are left after a quiet second, want %d", s.left(), 2*quiet)
+	}
+	s.expire(t, 4*quiet)
+	if s.lookOnce(t, paid); s.left() != 0 {
+		t.Errorf("%d keys are left after a busy second", s.left())
+	}
+}
+
+// Clients with deep pipelines make more keys while a tick waits for its turn than it removes.
+func TestTicksKeepUpWithWhatStandsBeforeThem(t *testing.T) {
+	t.Parallel()
+	const first, inLine, entries = 100 * sweepsFew, 10 * sweepsFew, 15
+	s, most := new(sweeper), int64(0)
+	s.before = func(c *command.Call) error {
+		if most = max(most, s.left()); s.made.Load() == first+entries*inLine {
+			return nil
+		}
+		return s.makeBrief(c, inLine)
+	}
+	newSweeper(t, s).expire(t, first)
+	s.lookOnce(t, s.newTickPay())
+	if most > first+inLine {
+		t.Errorf("%d keys waited to be removed at first, and %d later", first, most)
+	}
+}

@@ -80,9 +80,11 @@ func (c *Checkpoint) Write(m Meta) error {
 	db.pace.begin(c.rows.rows)
 	defer db.pace.end()
 	db.crash("checkpoint-begins")
-	db.giveWay(3 * c.rows.bytes) // they go into the journal, the file and the copy
 	db.orderFrozen(c.rows)
-	w := &writing{db: db, file: db.file, rows: c.rows, state: c.state, meta: m}
+	rows := newFiling(c.rows)
+	db.pace.skip(c.rows.rows - rows.rows)
+	db.giveWay(3 * rows.bytes) // they go into the journal, the file and the copy
+	w := &writing{db: db, file: db.file, rows: rows, state: c.state, meta: m}
 	if err := w.write(); errors.Is(err, ErrStale) {
 		return err
 	} else if err != nil {
@@ -168,7 +170,7 @@ func (c *Checkpoint) Release() {
 type writing struct {
 	db    *DB
 	file  *file
-	rows  *overlay
+	rows  *filing
 	state State
 	meta  Meta
 
@@ -348,9 +350,9 @@ func (w *writing) collect(fn func(rows []row) error) error {
 	return err
 }
 
-// inSteps calls fn with the rows of an overlay, in order, so many at a time.
+// inSteps calls fn with the rows, in order, so many at a time.
 // It gives the last of them, and keeps them in memory.
-func inSteps(rows *overlay, limit func() steps, memory []row, fn func(rows []row) error) (last []row, err error) {
+func inSteps(rows *filing, limit func() steps, memory []row, fn func(rows []row) error) (last []row, err error) {
 	batch, size, most := memory[:0], int64(0), limit()
 	rows.each(func(r row) bool {
 		if len(batch) > 0 && (len(batch) == most.rows || size+r.size() > most.bytes) {

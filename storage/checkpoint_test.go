@@ -330,6 +330,7 @@ func TestGarbageIsCollectedWithinItsBudget(t *testing.T) {
 			set(db, 1, "h"+id(n)+fmt.Sprint(i), "v", "z"+id(n)+fmt.Sprint(i), "v")
 		}
 	}
+	checkpoint(t, db)
 	set(db, 2, "g"+id(0), "hz", "g"+id(1), "z")
 	set(db, 3, "gx", "h") // not an object: just goes
 	count := func() (n int) {

@@ -316,7 +316,7 @@ func (db *DB) start(b *base, j *journal) {
 	}
 	// A checkpoint was being written when the process ended. It is complete:
 	// its rows are in memory until they are all in the file.
-	db.frozen, db.state, db.saved = j.rows, j.state, saved{j.state, j.meta}
+	db.frozen, db.state, db.saved = j.rows.of, j.state, saved{j.state, j.meta}
 	db.account()
 	db.work.Go(func() { db.finish(j) })
 }

@@ -26,6 +26,63 @@ const (
 // as its value and the object's id.
 const leftPrefix = 'r'
 
+// filing is the rows of an overlay that go into the data file. Those of objects that it
+// names as deleted do not: they would be written only to be removed again, which is
+// most of the work where clients make temporary keys.
+type filing struct {
+	of      *overlay
+	deleted map[[runPrefix]byte]bool // by kind and object
+	rows    int
+	bytes   int64 // as overlay counts them
+}
+
+func newFiling(o *overlay) *filing {
+	f := &filing{of: o, rows: o.rows, bytes: o.bytes, deleted: deletedIn(o)}
+	if len(f.deleted) > 0 {
+		f.rows, f.bytes = 0, 0
+		f.each(func(r row) bool {
+			f.rows++
+			f.bytes += r.size()
+			return true
+		})
+	}
+	return f
+}
+
+// deletedIn gives how the rows begin of the objects that an overlay names as deleted.
+func deletedIn(o *overlay) map[[runPrefix]byte]bool {
+	s := o.shelves[garbagePrefix]
+	if s == nil {
+		return nil
+	}
+	deleted := map[[runPrefix]byte]bool{}
+	s.sorted().each(func(r row) bool {
+		if len(r.key) == runPrefix {
+			prefix := [runPrefix]byte(r.key)
+			for _, prefix[0] = range r.value {
+				deleted[prefix] = true
+			}
+		}
+		return true
+	})
+	return deleted
+}
+
+// each calls fn for the rows in order until it returns false.
+func (f *filing) each(fn func(r row) bool) {
+	var object [runPrefix]byte // of the row before
+	gone := f.deleted[object]
+	f.of.each(func(r row) bool {
+		if len(f.deleted) == 0 || len(r.key) < runPrefix {
+			return fn(r)
+		}
+		if prefix := [runPrefix]byte(r.key); prefix != object {
+			object, gone = prefix, f.deleted[prefix]
+		}
+		return gone || fn(r)
+	})
+}
+
 // garbage finds rows that may be removed: each node does this at its own pace,
 // as such rows are in no state hash and no command sees them. A row that names
 // others comes after all of them, so that what is left is still named.

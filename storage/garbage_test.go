@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -124,6 +125,53 @@ func TestGarbageGoesInTheBackground(t *testing.T) {
 	w.check(t)
 	if s := w.db.Stats(); s.GarbageLeft {
 		t.Errorf("stats %+v", s)
+	}
+}
+
+// Temporary objects, which come and go between two checkpoints, cost the data file nothing but the row that
+// names them; what was there of one that has grown since is removed. So it is where the process ends in
+// the middle.
+func TestWhatIsDeletedAlreadyIsNotFiled(t *testing.T) {
+	t.Parallel()
+	for _, point := range []string{"journal-named", "checkpoint-step", "checkpoint-published"} {
+		t.Run(point, func(t *testing.T) {
+			dir, crashed, armed := memDir(t), memDir(t), false
+			opt := Options{LookedUp: "eh", CompactBytes: -1, steps: steps{rows: 16, bytes: 1 << 20}, light: true, Logger: slog.New(slog.DiscardHandler)}
+			opt.Crash = func(at string) {
+				if armed && at == point {
+					copyFolder(t, dir, crashed)
+					armed = false
+				}
+			}
+			w := &waste{db: openDB(t, dir, opt)}
+			const filed = 30
+			w.object(7, filed)
+			checkpoint(t, w.db)
+			w.keep()
+			run := make([]Row, 2*leastRun)
+			for i := range run {
+				run[i].Key = fmt.Appendf(nil, "z%s%06d", objectID(6), i)
+			}
+			b := w.db.Begin()
+			b.SetRun(run)
+			b.Commit(w.db.state)
+			w.set(slices.Concat(w.object(5, 3000), w.object(7, 3000), []string{"g" + objectID(6), "z"})...)
+			armed = true
+			checkpoint(t, w.db)
+			w.wait(t)
+			w.check(t)
+			if n := w.db.Stats().GarbageCollected; n != filed+3 {
+				t.Errorf("%d rows were removed, want the %d that were in the file and the 3 that name objects", n, filed)
+			}
+			if err := w.db.Close(); err != nil {
+				t.Fatal(err)
+			}
+			w.db = openDB(t, crashed, opt)
+			defer w.db.Close()
+			<-w.db.whole()
+			w.wait(t)
+			w.check(t)
+		})
 	}
 }
 

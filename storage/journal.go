@@ -43,7 +43,7 @@ type journal struct {
 	incarnation [incarnationSize]byte
 	state       State
 	meta        Meta
-	rows        *overlay
+	rows        *filing
 }
 
 // writeJournal puts a checkpoint on disk. When it returns, a crash does not
@@ -146,7 +146,7 @@ func readJournal(path string) (*journal, error) {
 // decodeJournal: the rows stay in data.
 func decodeJournal(data []byte) (*journal, error) {
 	in := &slicer{b: data}
-	j := &journal{rows: newOverlay()}
+	j, rows := new(journal), newOverlay()
 	copy(j.incarnation[:], in.take(incarnationSize))
 	if err := j.state.decode(in.take(stateSize)); err != nil {
 		return nil, errNoJournal
@@ -168,12 +168,13 @@ func decodeJournal(data []byte) (*journal, error) {
 			}
 		}
 		if !in.short {
-			j.rows.set(r)
+			rows.set(r)
 		}
 	}
 	if in.short || len(in.b) > 0 {
 		return nil, errNoJournal
 	}
+	j.rows = &filing{of: rows, rows: rows.rows, bytes: rows.bytes} // nothing more is to be left out
 	return j, nil
 }
 

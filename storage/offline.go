@@ -269,7 +269,7 @@ func (o *offlineFile) Room(slot int) Room { return o.saved().state.Rooms[slot] }
 func (o *offlineFile) view() view {
 	v := view{active: newOverlay(), base: o.base}
 	if o.journal != nil {
-		v.frozen = o.journal.rows
+		v.frozen = o.journal.rows.of
 	}
 	return v
 }

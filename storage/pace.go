@@ -27,6 +27,8 @@ func (p *pace) journalled(rows int) { p.advance(rows) }
 
 func (p *pace) filed(rows int) { p.advance(rows * fileWork) }
 
+func (p *pace) skip(rows int) { p.advance(rows * (1 + fileWork)) }
+
 func (p *pace) advance(work int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

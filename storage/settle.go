@@ -16,8 +16,8 @@ func (db *DB) finish(j *journal) {
 	defer db.disk.Unlock()
 	started := time.Now()
 	db.mu.RLock()
-	c := &Checkpoint{db: db, epoch: db.epoch, state: j.state, rows: j.rows}
-	gone := db.frozen != j.rows // a snapshot was installed
+	c := &Checkpoint{db: db, epoch: db.epoch, state: j.state, rows: j.rows.of}
+	gone := db.frozen != c.rows // a snapshot was installed
 	db.mu.RUnlock()
 	if gone {
 		return

@@ -11,7 +11,7 @@
 // in writing large values, with -single -elements in reading from larger keys, with
 // -single -bulk in loading a million keys, with -single -fanout in giving messages to
 // subscribers, with -single -turns in pipelines that read what they have written, and
-// in queues.
+// in queues. With -lasting it compares the two under loads that could go on for ever.
 //
 // It needs etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
 // data in a temporary folder. With -uhaha (the program of its examples/kvdb) and -rqlite
@@ -67,9 +67,13 @@ func main() {
 	bulk := flag.Bool("bulk", false, "with -single: a million keys that are mostly new")
 	fanout := flag.Bool("fanout", false, "with -single: messages to subscribers, rounds of -seconds")
 	turns := flag.Bool("turns", false, "with -single: pipelines that turn from writing to reading, and workers of a queue, rounds of -seconds")
+	lasting := flag.Bool("lasting", false, "one node beside one Redis instead, under loads that take away what they write, for -seconds each")
 	only := regexp.MustCompile("")
 	flag.TextVar(only, "only", only, "measure rows alone whose names match this regular expression")
 	flag.Parse()
+	if *lasting {
+		end(compareLasting(*binary, time.Duration(*seconds)*time.Second))
+	}
 	if *single {
 		compare := func() error { return compareSingle(smallLoads(), *rounds, *requests) }
 		switch {
@@ -84,16 +88,18 @@ func main() {
 		case *turns:
 			compare = func() error { return compareTurns(*rounds, time.Duration(*seconds)*time.Second) }
 		}
-		if err := besideRedis(*binary, compare); err != nil {
-			fmt.Fprintln(os.Stderr, "compare:", err)
-			os.Exit(1)
-		}
-		return
+		end(besideRedis(*binary, func(string) error { return compare() }))
 	}
-	if err := run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, only, *clients, *seconds, *rounds); err != nil {
+	end(run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, only, *clients, *seconds, *rounds))
+}
+
+// end ends the program, with an error if there is one.
+func end(err error) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
+	os.Exit(0)
 }
 
 // programs are paths; those of uhaha and rqlite may be empty.

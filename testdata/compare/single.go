@@ -136,8 +136,8 @@ func (n *parlorNode) start(dir string) error {
 
 const redisPort = basePort + 70
 
-// besideRedis starts both servers and runs fn.
-func besideRedis(binary string, fn func() error) error {
+// besideRedis starts both servers and runs fn, which is told the node's data folder.
+func besideRedis(binary string, fn func(data string) error) error {
 	binary, err := filepath.Abs(binary) // the servers run in folders of their own
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func besideRedis(binary string, fn func() error) error {
 			return fmt.Errorf("starting %s: %w", s.name, err)
 		}
 	}
-	return fn()
+	return fn(filepath.Join(dir, "parlor", "node"))
 }
 
 // compareSingle prints a table of both servers.

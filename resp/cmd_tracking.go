@@ -45,7 +45,7 @@ func clientTracking(s *session, args [][]byte) (command.Reply, error) {
 	x := s.tracker.Load()
 	fresh := x == nil
 	if fresh {
-		x = &tracker{session: s, reads: map[string]struct{}{}, own: map[uint64]uint64{}}
+		x = &tracker{session: s, reads: map[*trackedKey]struct{}{}, own: map[uint64]uint64{}}
 	}
 	if err := mode.check(x, prefixes, fresh); err != nil {
 		return command.Reply{}, err

@@ -16,13 +16,12 @@ import (
 const invalidateChannel = "__redis__:invalidate"
 
 const (
-	// trackedBytes is how many bytes of keys the table holds at most.
+	// trackedBytes is how much memory the table takes at most.
 	trackedBytes = 256 << 20
-	// trackedItems is how many pairs of key and connection it holds at most.
-	trackedItems = 16 << 20
-	// heldKeys is how many keys may wait for a connection that is being
-	// served. One that misses more is told to forget everything.
-	heldKeys = 100_000
+	// heldKeys is how many keys may wait for a connection that is being served, a long one
+	// counting for each heldKeyBytes of it. One that misses more is told to forget everything.
+	heldKeys     = 100_000
+	heldKeyBytes = 256
 	// settleLimit is how long an answer waits at most for others to be told.
 	settleLimit = 100 * time.Millisecond
 	// deafLimit is how often the housekeeper finds no leader until this node may have
@@ -43,10 +42,8 @@ type tracking struct {
 
 	mu       sync.Mutex
 	trackers map[*tracker]struct{}
-	keys     map[string]map[*tracker]readAt
+	keys     trackedKeys
 	prefixes map[string]map[*tracker]struct{}
-	items    int // pairs in keys
-	bytes    int // of the names in keys
 	reached  uint64
 	advance  chan struct{} // closed when reached moves on; nil: nobody waits
 	unfollow func()
@@ -54,10 +51,6 @@ type tracking struct {
 	some atomic.Bool // there are trackers
 	deaf int         // so many times in a row nobody led the group; the housekeeper's
 }
-
-// readAt are the indexes of the log that were visible when a connection read a
-// key, since it was told of it last: for the first time and for the last.
-type readAt struct{ first, last uint64 }
 
 // trackMode is what CLIENT TRACKING asked for.
 type trackMode struct {
@@ -74,12 +67,12 @@ type tracker struct {
 	caching  bool     // CLIENT CACHING was said of the next command; not guarded
 
 	// The rest is guarded by tracking.mu for all.
-	reads   map[string]struct{} // keys that it is remembered at
+	reads   map[*trackedKey]struct{} // keys that it is remembered at
 	gone    bool
 	broken  bool // the connection that was to be told has ended
 	held    bool
 	waiting []invalidation
-	waits   int               // keys in waiting
+	waits   int               // keys in waiting, as heldKeys counts
 	own     map[uint64]uint64 // requests of this connection that may still be told, and their entries
 }
 
@@ -91,8 +84,7 @@ type invalidation struct {
 }
 
 func newTracking(s *Server) *tracking {
-	return &tracking{server: s, trackers: map[*tracker]struct{}{}, keys: map[string]map[*tracker]readAt{},
-		prefixes: map[string]map[*tracker]struct{}{}}
+	return &tracking{server: s, trackers: map[*tracker]struct{}{}, prefixes: map[string]map[*tracker]struct{}{}}
 }
 
 // begin adds a connection that is being served, or changes its mode and adds
@@ -141,8 +133,8 @@ func (t *tracking) end(x *tracker) {
 		t.forgetKeys()
 		return
 	}
-	for key := range x.reads {
-		t.forget(key, t.keys[key], x)
+	for k := range x.reads {
+		t.keys.forget(k, x)
 	}
 }
 
@@ -150,18 +142,7 @@ func (t *tracking) forgetKeys() {
 	for x := range t.trackers {
 		clear(x.reads)
 	}
-	t.keys, t.items, t.bytes = map[string]map[*tracker]readAt{}, 0, 0
-}
-
-// forget takes one connection off a key.
-func (t *tracking) forget(key string, who map[*tracker]readAt, x *tracker) {
-	delete(who, x)
-	delete(x.reads, key)
-	t.items--
-	if len(who) == 0 {
-		delete(t.keys, key)
-		t.bytes -= len(key)
-	}
+	t.keys = trackedKeys{}
 }
 
 // remember notes that a connection is about to read keys, while an index is
@@ -170,20 +151,7 @@ func (t *tracking) remember(x *tracker, keys [][]byte, visible uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, key := range keys {
-		who := t.keys[string(key)]
-		if at, ok := who[x]; ok {
-			who[x] = readAt{min(at.first, visible), max(at.last, visible)}
-			continue
-		}
-		name := string(key)
-		if who == nil {
-			who = map[*tracker]readAt{}
-			t.keys[name] = who
-			t.bytes += len(name)
-		}
-		who[x] = readAt{visible, visible}
-		x.reads[name] = struct{}{}
-		t.items++
+		t.keys.read(key, x, visible)
 	}
 	t.evict()
 }
@@ -191,13 +159,13 @@ func (t *tracking) remember(x *tracker, keys [][]byte, visible uint64) {
 // evict gives keys up while there are too many. Their readers must forget them.
 func (t *tracking) evict() {
 	most := t.server.live.trackedKeys.Load()
-	for key, who := range t.keys {
-		if (most == 0 || int64(len(t.keys)) <= most) && t.bytes <= trackedBytes && t.items <= trackedItems {
+	for _, k := range t.keys.byName {
+		if (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= trackedBytes {
 			return
 		}
-		for x := range who {
-			t.tell(x, invalidation{keys: []string{key}, requests: []uint64{0}})
-			t.forget(key, who, x)
+		for x := range k.readers() {
+			t.tell(x, invalidation{keys: []string{k.name}, requests: []uint64{0}})
+			t.keys.forget(k, x)
 		}
 	}
 }
@@ -249,16 +217,19 @@ func (t *tracking) changed(index uint64, effects []command.Effect) {
 // has read it again since then is told nevertheless, as it is not known which
 // of the values it keeps, and goes on being told.
 func (t *tracking) invalidate(index uint64, key string, request uint64) {
-	who := t.keys[key]
-	for x, read := range who {
+	k := t.keys.byName[key]
+	if k == nil {
+		return
+	}
+	for x, read := range k.readers() {
 		if read.first >= index {
 			continue
 		}
 		t.tell(x, invalidation{keys: []string{key}, requests: []uint64{request}})
 		if read.last >= index {
-			who[x] = readAt{read.last, read.last}
+			k.note(x, readAt{read.last, read.last})
 		} else {
-			t.forget(key, who, x)
+			t.keys.forget(k, x)
 		}
 	}
 }
@@ -319,7 +290,10 @@ func (t *tracking) tell(x *tracker, msg invalidation) {
 		return
 	}
 	x.waiting = append(x.waiting, msg)
-	if x.waits += len(msg.keys); msg.everything || x.waits > heldKeys {
+	for _, key := range msg.keys {
+		x.waits += 1 + len(key)/heldKeyBytes
+	}
+	if msg.everything || x.waits > heldKeys {
 		x.waiting, x.waits = []invalidation{{everything: true}}, 0
 	}
 }
@@ -503,5 +477,5 @@ func (t *tracking) advanced() {
 func (t *tracking) figures() (clients, keys, items, prefixes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.trackers), len(t.keys), t.items, len(t.prefixes)
+	return len(t.trackers), len(t.keys.byName), t.keys.items, len(t.prefixes)
 }

@@ -283,6 +283,12 @@ func TestTrackingIsBounded(t *testing.T) {
 	if got := c.read(); got != `>["invalidate" null]` {
 		t.Errorf("after too many keys the client is told %s", got)
 	}
+	srv.tracking.hold(x)
+	srv.tracking.tell(x, invalidation{keys: []string{strings.Repeat("k", heldKeys*heldKeyBytes)}, requests: []uint64{0}})
+	srv.tracking.letGo(x)
+	if got := c.read(); got != `>["invalidate" null]` {
+		t.Errorf("after keys that are too long the client is told %.40s", got)
+	}
 	c.conn.Close()
 	waitFor(t, "the table to be empty", func() bool {
 		clients, keys, items, _ := srv.tracking.figures()

@@ -252,9 +252,7 @@ func TestCountingKeysHoldsNoWritersUp(t *testing.T) {
 	for i := range shortWalk + 1 {
 		c.do("SET", fmt.Sprint("brief", i), "v", "PX", "1")
 	}
-	for c.do("EXISTS", fmt.Sprint("brief", shortWalk)) != ":0" {
-		time.Sleep(time.Millisecond)
-	}
+	waitFor(t, "the last key to expire", func() bool { return c.do("EXISTS", fmt.Sprint("brief", shortWalk)) == ":0" })
 	for line, once := range map[string][]string{
 		"INFO keyspace": {"db0:keys=1,expires=0", "db3:keys=1,expires=0"},
 		"MEMORY STATS":  {"db.0", "db.3"},

@@ -59,7 +59,8 @@ func deletedIn(o *overlay) map[[runPrefix]byte]bool {
 	s.sorted().each(func(r row) bool {
 		if len(r.key) == runPrefix {
 			prefix := [runPrefix]byte(r.key)
-			for _, prefix[0] = range r.value {
+			for _, kind := range r.value {
+				prefix[0] = kind
 				deleted[prefix] = true
 			}
 		}

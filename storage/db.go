@@ -238,7 +238,7 @@ type saved struct {
 func Open(dir string, opt Options) (*DB, error) {
 	db := &DB{popular: new(popular), dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
 	db.batch.db = db
-	db.turns.taken = make(chan struct{}, db.opt.longReaders)
+	db.turns.open(db.opt.longReaders)
 	if db.opt.Disk == nil {
 		db.opt.Disk = func() Disk { return Disk{} }
 	}

@@ -10,6 +10,10 @@ import (
 // turn and looks at the network when all have had theirs: behind fifty long reads each
 // step of a write waits for a quarter of a second, and so does a heartbeat. So long reads
 // take turns on some of the processors, and the others are there for everybody else.
+//
+// What a reader has passed he may keep for his answer, and who take turns all end late: a hundred would
+// have most of a hundred large answers in memory together. So there are only some seats for who
+// has passed much, and fewer for who has passed more. A seat is kept until the read ends.
 
 const (
 	// freeRows is how much a read does without a turn. One that is in a Walk only for
@@ -24,7 +28,37 @@ const (
 // turns are those of all readers of a table.
 type turns struct {
 	taken  chan struct{} // as many as may read at a time; who has waited longest is next
+	seats  []seats       // in the order of their bytes
 	waited atomic.Int64  // ns, by all
+}
+
+// seats are for readers who have passed so many bytes.
+type seats struct {
+	bytes int
+	taken chan struct{}
+}
+
+// open lets so many read at a time.
+func (t *turns) open(readers int) {
+	t.taken = make(chan struct{}, readers)
+	t.seats = []seats{
+		{1 << 20, make(chan struct{}, readers+31)},
+		{4 << 20, make(chan struct{}, readers+3)},
+	}
+}
+
+// wait takes one of some, unless the deadline comes first, and says when that was.
+func (t *turns) wait(some chan struct{}, now, deadline time.Time) (then time.Time, ok bool) {
+	late := time.NewTimer(deadline.Sub(now))
+	defer late.Stop()
+	select {
+	case some <- struct{}{}:
+		then, ok = time.Now(), true
+	case <-late.C:
+		then = deadline
+	}
+	t.waited.Add(int64(then.Sub(now)))
+	return then, ok
 }
 
 // longReaders is how many read at a time: three of four processors, one of two.
@@ -32,33 +66,45 @@ func longReaders() int { return max(1, runtime.GOMAXPROCS(0)*3/4) }
 
 // turn is one reader's. The zero turn is of one who needs none.
 type turn struct {
-	of   *turns
-	rows int       // that he has done, as far as freeRows
-	ends time.Time // zero: it is not his turn
+	of     *turns
+	rows   int       // that he has done, as far as freeRows
+	ends   time.Time // zero: it is not his turn
+	bytes  int       // of the rows that he has passed
+	seated int       // he has one of each of so many of turns.seats
 }
 
 // work is told of rows that the reader has passed or is about to, and returns when he
 // may go on; false: that was not before the deadline.
 func (t *turn) work(rows int, now, deadline time.Time) bool {
-	if t.of == nil || now.Before(t.ends) {
+	if t.of == nil {
+		return true
+	}
+	var ok bool
+	for ; t.seated < len(t.of.seats) && t.bytes >= t.of.seats[t.seated].bytes; t.seated++ {
+		t.leave()
+		if now, ok = t.of.wait(t.of.seats[t.seated].taken, now, deadline); !ok {
+			return false
+		}
+	}
+	if now.Before(t.ends) {
 		return true
 	}
 	if t.rows = min(t.rows+rows, freeRows); t.rows < freeRows {
 		return true
 	}
 	t.leave()
-	late := time.NewTimer(deadline.Sub(now))
-	defer late.Stop()
-	select {
-	case t.of.taken <- struct{}{}:
-	case <-late.C:
-		t.of.waited.Add(int64(deadline.Sub(now)))
-		return false
+	if now, ok = t.of.wait(t.of.taken, now, deadline); ok {
+		t.ends = now.Add(turnTime)
 	}
-	began := time.Now()
-	t.of.waited.Add(int64(began.Sub(now)))
-	t.ends = began.Add(turnTime)
-	return true
+	return ok
+}
+
+// end gives up turn and seats.
+func (t *turn) end() {
+	t.leave()
+	for ; t.seated > 0; t.seated-- {
+		<-t.of.seats[t.seated-1].taken
+	}
 }
 
 // leave ends the turn, if it is his.

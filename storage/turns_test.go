@@ -126,6 +126,41 @@ func TestWhoWaitsForHisTurn(t *testing.T) {
 	}
 }
 
+// Who would be one too many with much in his hands waits, while those with less go on.
+func TestOnlySomeReadersHavePassedMuchAtATime(t *testing.T) {
+	t.Parallel()
+	db := tableForTurns(t)
+	last := db.turns.seats[len(db.turns.seats)-1]
+	read := func(within time.Duration, fn func(s *Snapshot)) error {
+		return db.Walk(func(r Reader, _ State) error {
+			s := r.(*Snapshot)
+			s.deadline = time.Now().Add(within)
+			fn(s)
+			return nil
+		})
+	}
+	much := func(s *Snapshot) { s.Get([]byte("large")) }
+	if err := read(time.Hour, much); err != nil {
+		t.Fatal(err)
+	}
+	for range cap(last.taken) {
+		last.taken <- struct{}{} // none is taken by who has ended
+	}
+	if err := read(20*time.Millisecond, much); !errors.Is(err, ErrExpired) {
+		t.Errorf("without a seat a read ends with %v", err)
+	}
+	all := func(_, _ []byte) bool { return true }
+	if err := read(20*time.Millisecond, func(s *Snapshot) { s.Ascend(nil, nil, all) }); !errors.Is(err, ErrExpired) {
+		t.Errorf("without a seat a walk ends with %v", err)
+	}
+	if err := read(time.Hour, func(s *Snapshot) { s.Ascend(nil, []byte("l"), all) }); err != nil {
+		t.Errorf("a walk that passes little ends with %v", err)
+	}
+	if n := len(db.turns.seats[0].taken); n > 0 {
+		t.Errorf("%d seats stay taken", n)
+	}
+}
+
 func TestAReaderWhoPanicsLeavesHisTurn(t *testing.T) {
 	t.Parallel()
 	db := tableForTurns(t)

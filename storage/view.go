@@ -346,7 +346,7 @@ func (s *Snapshot) Err() error {
 func (s *Snapshot) Close() {
 	if !s.closed {
 		s.closed = true
-		s.turn.leave()
+		s.turn.end()
 		s.endCounting(nil)
 		s.base.release()
 	}
@@ -382,7 +382,7 @@ func (s *Snapshot) Get(key []byte) ([]byte, bool) {
 	if shelf := s.active.shelves[key[0]]; shelf != nil && !shelf.ready() {
 		s.db.disordered.Store(int32(key[0]) + 1) // it was a long search
 	}
-	if !s.goesOn(searchRows + len(value)/RowBytes) {
+	if s.turn.bytes += len(value); !s.goesOn(searchRows + len(value)/RowBytes) {
 		return nil, false
 	}
 	return value, ok
@@ -416,5 +416,8 @@ func (s *Snapshot) Descend(from, to []byte, fn func(key, value []byte) bool) {
 }
 
 func (s *Snapshot) whileAlive(fn func(key, value []byte) bool) func(key, value []byte) bool {
-	return func(key, value []byte) bool { return s.goesOn(1+len(value)/RowBytes) && fn(key, value) }
+	return func(key, value []byte) bool {
+		s.turn.bytes += len(key) + len(value)
+		return s.goesOn(1+len(value)/RowBytes) && fn(key, value)
+	}
 }

@@ -212,7 +212,7 @@ func (g *guardConn) parseBuffered() {
 		g.r, g.w = 0, 0
 	}
 	if size := g.parser.Size(); len(g.batch) == 0 && (size > 0 || g.held.Load() > 0) { // else it is still in use
-		g.held.Store(int64(size))
+		g.out.all.comes(int64(size) - g.held.Swap(int64(size)))
 	}
 }
 

@@ -12,6 +12,7 @@ const housePeriod = time.Second
 // when they become too many.
 type backlog struct {
 	bytes atomic.Int64
+	came  atomic.Int64  // of long commands, since they last called for a look
 	limit *atomic.Int64 // 0: any
 	over  chan struct{} // capacity 1
 }
@@ -22,6 +23,15 @@ func newBacklog(limit *atomic.Int64) *backlog {
 
 func (b *backlog) add(n int) {
 	if total, limit := b.bytes.Add(int64(n)), b.limit.Load(); n > 0 && limit > 0 && total > limit {
+		b.tell()
+	}
+}
+
+// comes is told of bytes of a command that is not complete. On a fast line many times the limit
+// would come between two looks of the housekeeper.
+func (b *backlog) comes(n int64) {
+	if limit := b.limit.Load(); n > 0 && limit > 0 && b.came.Add(n) > limit/8 {
+		b.came.Store(0)
 		b.tell()
 	}
 }

@@ -261,7 +261,7 @@ func parseYesNo(value string) (bool, error) {
 	return false, settingError("argument must be 'yes' or 'no'")
 }
 
-// clientMemory is in bytes, or in percent of the memory of the machine.
+// clientMemory is in bytes, or in percent of the memory that the process may have.
 func (s *Server) clientMemory() parameter {
 	return parameter{
 		name: "maxmemory-clients",
@@ -276,7 +276,7 @@ func (s *Server) clientMemory() parameter {
 			bytes, err := parseBytes(value)
 			if text, ok := strings.CutSuffix(value, "%"); ok {
 				if share, err = parseSetting(text, 0, 100); err == nil {
-					bytes = int64(memory.Total()) / 100 * share
+					bytes = int64(memory.Limit()) / 100 * share
 				}
 			}
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -112,6 +113,20 @@ func TestIncompleteCommandsAreEvicted(t *testing.T) {
 	})
 	c := dial(t, srv.Addr())
 	c.want("+OK", "AUTH", "pw")
+}
+
+// A second is long enough for a gigabyte to come.
+func TestLongCommandsCallForALookAtTheMemory(t *testing.T) {
+	var limit atomic.Int64
+	limit.Store(8 << 20)
+	b := newBacklog(&limit)
+	if b.comes(1 << 19); len(b.over) > 0 {
+		t.Error("a sixteenth of the limit has called for one")
+	}
+	b.comes(-1 << 19) // it was carried out
+	if b.comes(1 << 20); len(b.over) == 0 {
+		t.Error("more than an eighth has not")
+	}
 }
 
 // A hard limit for normal clients ends who lets more wait; a soft one ends who

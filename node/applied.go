@@ -13,6 +13,7 @@ type applied struct {
 	index   atomic.Uint64
 	mu      sync.Mutex
 	waiters waiterHeap
+	further chan struct{} // capacity 1: index has changed; nil: nobody wants to know
 }
 
 type appliedWaiter struct {
@@ -24,6 +25,10 @@ type appliedWaiter struct {
 // reach is called on the apply goroutine, when readers can see the index.
 func (a *applied) reach(index uint64) {
 	a.index.Store(index)
+	select {
+	case a.further <- struct{}{}:
+	default:
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for len(a.waiters) > 0 && a.waiters[0].index <= index {

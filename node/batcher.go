@@ -20,9 +20,9 @@ import (
 
 // chunk is encoded requests of one follower that stay together.
 type chunk struct {
-	data     []byte
-	items    int
-	commands int
+	data  []byte
+	items int
+	load  load
 }
 
 // inbox is what followers sent and the batcher has not yet taken. It holds a
@@ -46,9 +46,9 @@ func newInbox() *inbox {
 func (b *inbox) put(ctx context.Context, c chunk) error {
 	for {
 		b.mu.Lock()
-		if b.bytes == 0 || b.bytes+len(c.data) <= inboxBytes {
+		if b.bytes == 0 || b.bytes+c.load.bytes <= inboxBytes {
 			b.chunks = append(b.chunks, c)
-			b.bytes += len(c.data)
+			b.bytes += c.load.bytes
 			b.mu.Unlock()
 			select {
 			case b.arrived <- struct{}{}:
@@ -66,28 +66,26 @@ func (b *inbox) put(ctx context.Context, c chunk) error {
 	}
 }
 
-// take moves chunks to out, up to the limits but at least one if there is any.
-func (b *inbox) take(out []chunk, maxBytes, maxCommands int) []chunk {
+// take moves chunks to out, no more than most but at least one if there is any, and says what they come to.
+func (b *inbox) take(out []chunk, most load) (_ []chunk, taken load) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	n, bytes, commands := 0, 0, 0
-	for n < len(b.chunks) {
-		c := &b.chunks[n]
-		if n > 0 && (bytes+len(c.data) > maxBytes || commands+c.commands > maxCommands) {
+	n := 0
+	for ; n < len(b.chunks); n++ {
+		more := taken.plus(b.chunks[n].load)
+		if n > 0 && !more.within(most) {
 			break
 		}
-		bytes += len(c.data)
-		commands += c.commands
-		n++
+		taken = more
 	}
 	if n == 0 {
-		return out
+		return out, taken
 	}
 	out = append(out, b.chunks[:n]...)
 	rest := copy(b.chunks, b.chunks[n:])
 	clear(b.chunks[rest:])
 	b.chunks = b.chunks[:rest]
-	b.bytes -= bytes
+	b.bytes -= taken.bytes
 	close(b.space)
 	b.space = make(chan struct{})
 	if rest > 0 {
@@ -96,7 +94,7 @@ func (b *inbox) take(out []chunk, maxBytes, maxCommands int) []chunk {
 		default:
 		}
 	}
-	return out
+	return out, taken
 }
 
 // items is how many wait.
@@ -119,6 +117,12 @@ func (b *inbox) clear() {
 	b.space = make(chan struct{})
 }
 
+// writtenRows is what the state machine tells of the entries that it has carried out.
+type writtenRows interface {
+	Written() int64
+	Yield() int64
+}
+
 // batcher makes log entries while this member leads.
 type batcher struct {
 	raft    *raft.Raft
@@ -129,6 +133,8 @@ type batcher struct {
 	metrics *nodeMetrics
 
 	outrun func() bool // writers should wait a moment for the checkpoint
+	rows   writtenRows
+	copies copyWindow
 
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
@@ -152,15 +158,17 @@ func (b *batcher) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		items := scratch.items
+		items, copies := scratch.items, scratch.load.copies
 		b.underWay.Add(int64(items))
-		started := time.Now()
+		started, before := time.Now(), b.rows.Written()
+		b.pad(len(entry))
 		future := b.raft.ApplyLog(raft.Log{Data: entry}, 0)
 		go func() {
 			if err := future.Error(); err != nil {
 				cancel(err)
 			}
 			b.metrics.entryLatency.UpdateDuration(started)
+			b.copies.landed(copies, b.rows.Written()-before)
 			b.underWay.Add(-int64(items))
 			<-slots
 			select {
@@ -171,11 +179,20 @@ func (b *batcher) run(ctx context.Context) error {
 	}
 }
 
+// pad writes the empty entries that one of so many bytes comes behind: see logEntryMost. If
+// raft refuses them, it refuses that one too.
+func (b *batcher) pad(size int) {
+	for range size / logEntryMost {
+		b.raft.ApplyLog(raft.Log{Data: raftfsm.EncodeParts(b.clock.now(), newSeed(), 0, nil)}, 0)
+	}
+}
+
 // batch is what goes into one entry, kept to use its memory again.
 type batch struct {
 	own    []byte
 	chunks []chunk
 	items  int
+	load   load
 }
 
 // next waits until there is something and makes an entry of it.
@@ -205,16 +222,27 @@ const (
 	// lightEntry is how many bytes outrun nothing: who writes a little beside or after
 	// those that do need not wait.
 	lightEntry = 2 << 10
+	// heavyEntry is from how many on an entry waits for as long as it takes: nothing else
+	// bounds what the requests that were let in come to.
+	heavyEntry = 1 << 20
 )
 
-// brake is called when size bytes have been taken for an entry.
-func (b *batcher) brake(ctx context.Context, size int) {
-	if size < lightEntry || !b.outrun() {
+// weight is how many bytes an entry is expected to write.
+func (b *batcher) weight(taken load) int64 {
+	if taken.copies > 0 {
+		return entryRows
+	}
+	return max(int64(taken.bytes), int64(taken.commands)*b.rows.Yield())
+}
+
+// brake is called when an entry of that weight has been taken.
+func (b *batcher) brake(ctx context.Context, weight int64) {
+	if weight < lightEntry || !b.outrun() {
 		return
 	}
 	began := time.Now()
 	defer func() { b.metrics.braked.Add(time.Since(began).Seconds()) }()
-	for on := true; on; on = b.outrun() && time.Since(began) < longestBrake {
+	for on := true; on; on = b.outrun() && (weight >= heavyEntry || time.Since(began) < longestBrake) {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-ctx.Done():
@@ -233,34 +261,31 @@ func (b *batcher) worthwhile() bool {
 // fill takes from the followers first, but at most half an entry of it while
 // this member's own requests wait too; then of its own; nil if nothing waits.
 func (b *batcher) fill(ctx context.Context, s *batch) []byte {
-	share := 1
+	most := load{b.limits.EntryBytes, fitting(b.rows.Yield(), b.limits.EntryCommands), b.copies.size()}
+	share := most
 	if b.pending.waiting() {
-		share = 2
+		share = load{most.bytes / 2, most.commands / 2, most.copies / 2}
 	}
-	s.chunks = b.inbox.take(s.chunks[:0], b.limits.EntryBytes/share, b.limits.EntryCommands/share)
-	items, commands, size := 0, 0, 0
+	s.chunks, s.load = b.inbox.take(s.chunks[:0], share)
+	s.own, s.items = s.own[:0], 0
 	for _, c := range s.chunks {
-		items += c.items
-		commands += c.commands
-		size += len(c.data)
+		s.items += c.items
 	}
-	s.own = s.own[:0]
-	if room := b.limits.EntryBytes - size; items == 0 || room > 0 && commands < b.limits.EntryCommands {
-		own, n, cmds := b.pending.take(s.own, room, b.limits.EntryCommands-commands)
-		s.own, items, commands = own, items+n, commands+cmds
+	if room := most.minus(s.load); s.items == 0 || room.bytes > 0 && room.commands > 0 {
+		own, n, taken := b.pending.take(s.own, room)
+		s.own, s.items, s.load = own, s.items+n, s.load.plus(taken)
 	}
-	if items == 0 {
+	if s.items == 0 {
 		return nil
 	}
-	b.brake(ctx, size+len(s.own))
+	b.brake(ctx, b.weight(s.load))
 	parts := make([][]byte, 0, len(s.chunks)+1)
 	for _, c := range s.chunks {
 		parts = append(parts, c.data)
 	}
 	parts = append(parts, s.own)
-	entry := raftfsm.EncodeParts(b.clock.now(), newSeed(), items, parts)
-	s.items = items
-	b.metrics.entryCommands.Update(float64(commands))
+	entry := raftfsm.EncodeParts(b.clock.now(), newSeed(), s.items, parts)
+	b.metrics.entryCommands.Update(float64(s.load.commands))
 	b.metrics.entryBytes.Update(float64(len(entry)))
 	if cap(s.own) > 4*b.limits.EntryBytes {
 		s.own = nil // one large request must not be remembered for ever

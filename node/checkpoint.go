@@ -58,12 +58,15 @@ func (n *Node) lastCheckpoint() time.Time { return time.Unix(0, n.checkpointed.L
 // the membership that is under way, a snapshot that comes in.
 func (n *Node) checkpoint() {
 	if err := n.checkRoom(); err != nil {
+		n.checkpointFailed.Store(true)
 		n.complaining("no checkpoint until there is more room: rows wait in memory", err)
 		return
 	}
 	started, bytes := time.Now(), n.db.OverlayBytes()
+	n.checkpointFailed.Store(false)
 	err := n.raft.Snapshot().Error()
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		n.checkpointFailed.Store(true)
 		n.log.Info("no checkpoint this time", "err", err)
 		return
 	}
@@ -97,8 +100,9 @@ func (n *Node) trailingLogs() uint64 {
 	return min(max(bytes/n.wal.entrySize(), bytes/logEntryMost, l.logLeast()), 200_000)
 }
 
-// logEntryMost is how large, on average, entries are taken to be at most: a
-// follower that needs more of the log than is kept is sent a snapshot.
+// logEntryMost is how large entries are at most, on average over any part of the log. raft counts
+// entries wherever it should count bytes: in its cache, in a request to a follower, in what it keeps of
+// the log. So a larger entry comes behind as many empty ones as make up for it (batcher.pad).
 const logEntryMost = 512 << 10
 
 // logLeast is more entries than a follower may have without raft knowing: those

@@ -17,6 +17,7 @@ import (
 const (
 	chunkBytes    = 64 << 10 // requests that a follower sends together
 	chunkCommands = 128
+	chunkCopies   = 1                     // it is the leader who knows how many fit into an entry
 	chunkShare    = 4                     // what waits goes when it is one in so many of what is on its way
 	routeBackoff  = 20 * time.Millisecond // before trying the same leader again
 )
@@ -128,12 +129,12 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	var buf []byte
 	for {
 		var data []byte
-		items, commands := 0, 0
+		items, taken := 0, load{}
 		if n.pending.enoughBeside(chunkShare) {
-			data, items, commands = n.pending.take(buf[:0], chunkBytes, chunkCommands)
+			data, items, taken = n.pending.take(buf[:0], load{chunkBytes, fitting(n.fsm.Yield(), chunkCommands), chunkCopies})
 		}
 		if items > 0 {
-			if err := link.WriteFrame(w, link.Writes, uint64(items)<<32|uint64(commands), data); err != nil {
+			if err := link.WriteFrame(w, link.Writes, chunkID(items, taken), data); err != nil {
 				return err
 			}
 			if buf = data; cap(buf) > 16*chunkBytes {
@@ -153,6 +154,16 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	}
 }
 
+// chunkID is the id of a frame with so many requests.
+func chunkID(items int, l load) uint64 {
+	return uint64(items)<<32 | uint64(min(l.copies, 0xff))<<24 | uint64(min(l.commands, 1<<24-1))
+}
+
+// chunkOf gives the requests in a frame.
+func chunkOf(f link.Frame) chunk {
+	return chunk{f.Body, int(f.ID >> 32), load{bytes: len(f.Body), commands: int(f.ID & (1<<24 - 1)), copies: int(f.ID >> 24 & 0xff)}}
+}
+
 // serveWrites takes in what a follower sends. A full inbox, or a table that
 // cannot be checkpointed fast enough, makes it stop reading: the follower then
 // refuses new requests when too many wait there.
@@ -165,7 +176,7 @@ func (n *Node) serveWrites(conn *tls.Conn) {
 		if err != nil || f.Kind != link.Writes {
 			return
 		}
-		c := chunk{data: f.Body, items: int(f.ID >> 32), commands: int(uint32(f.ID))}
+		c := chunkOf(f)
 		if err := raftfsm.CheckItems(c.data, c.items); err != nil {
 			n.log.Error("a member sent requests that cannot be read", "from", link.PeerID(conn.ConnectionState()), "err", err)
 			return

@@ -75,11 +75,19 @@ func specs() []command.Spec {
 			id := keyspace.StreamID{Ms: last.Ms + 1}
 			return command.Int(int64(id.Ms)), c.XAdd(args[1], id, [][]byte{[]byte("v"), args[2]})
 		}},
+		{Name: "COPY", Arity: 3, Flags: command.Write | command.Copies, Run: duplicate},
+		{Name: "LMOVE", Arity: 3, Flags: command.Write, Run: duplicate}, // which writes as much and does not say so
 		{Name: "NOW", Arity: 1, Flags: command.Write, Run: func(c *command.Call, _ [][]byte) (command.Reply, error) {
 			return command.Int(c.Now), nil
 		}},
 		command.LevelCommand(),
 	}
+}
+
+func duplicate(c *command.Call, args [][]byte) (command.Reply, error) {
+	v, _, err := c.Get(args[1])
+	c.Set(args[2], v)
+	return command.OK, err
 }
 
 // group is some members of one group under test.

@@ -31,8 +31,8 @@ type machine struct {
 	stable    raft.StableStore
 }
 
-// logCache is how many entries are kept in memory for followers: entries are
-// up to 256 KiB.
+// logCache is how many entries are kept in memory for followers: see
+// logEntryMost.
 const logCache = 64
 
 var clusterName = []byte("parlor-cluster")

@@ -80,7 +80,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_raft_commit_index", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("parlor_raft_last_index", func() float64 { return float64(n.raft.LastIndex()) })
 	gauge("parlor_applied_index", func() float64 { return float64(n.Applied()) })
-	gauge("parlor_apply_backlog_entries", func() float64 { return float64(n.raft.CommitIndex()) - float64(min(n.Applied(), n.raft.CommitIndex())) })
+	gauge("parlor_apply_backlog_entries", func() float64 { return float64(n.backlog()) })
 	gauge("parlor_leader_known", func() float64 { return oneIf(n.Leader() != "") })
 	gauge("parlor_last_contact_seconds", func() float64 {
 		if c := n.lastContact(); c != nil {

@@ -57,42 +57,43 @@ type Node struct {
 	reads       *readIndexer // for readers on this member
 	leaderRound *readIndexer // for followers, while this member leads
 
-	complaints   *recentTexts
-	accepting    atomic.Bool  // the batcher takes what followers send
-	expelled     atomic.Bool  // removed from the group
-	draining     atomic.Bool  // an operator wants nobody to use it
-	checkpointed atomic.Int64 // when, Unix nanoseconds
-	pulse        atomic.Int64 // when everything was last seen to move, Unix nanoseconds
-	readTime     *readTime
-	solitude     solitude
-	neighbours   neighbours
-	readers      sync.Pool // of windows that short reads have used
-	quarantined  ward
-	peers        peerFigures
-	looking      sync.Mutex              // at the room: watchRoom
-	tight        time.Time               // when there was too little room; guarded by looking
-	giving       atomic.Bool             // free pages of the table back to the disk
-	alarms       atomic.Pointer[[]Alarm] // of all members; nil or empty: none
-	heeding      sync.Mutex              // of who sets alarms
-	inQuarantine wards                   // other members, while this one leads
-	undecided    time.Time               // since when comparing has found no majority
-	scrub        scrubber
-	reseeding    sync.Mutex
-	reading      sync.Mutex      // the whole table, which another member has refused
-	receiving    atomic.Bool     // the leader's table is on its way to this member
-	levelSeen    atomic.Int64    // the feature level that is, or is about to be, in the data folder
-	keeping      sync.Mutex      // guards kept
-	kept         folder.Identity // as it is in the data folder
-	changing     sync.Mutex      // one change of the membership at a time
-	restoring    sync.Mutex      // one restore at a time
-	renewing     sync.Mutex      // one change of the credentials at a time
-	rotation     sync.Mutex      // one step of replacing the authority at a time
-	transferring sync.Mutex      // the leadership is handed over once at a time
-	joins        chan struct{}
-	announce     chan struct{}
-	starts       []uint64      // numbers of the last starts, this one at the end
-	introduced   chan struct{} // closed when this start may take part in raft
-	denied       atomic.Bool   // the folder is not this member's any more
+	complaints       *recentTexts
+	accepting        atomic.Bool  // the batcher takes what followers send
+	expelled         atomic.Bool  // removed from the group
+	draining         atomic.Bool  // an operator wants nobody to use it
+	checkpointed     atomic.Int64 // when, Unix nanoseconds
+	checkpointFailed atomic.Bool  // the last one that was tried
+	pulse            atomic.Int64 // when everything was last seen to move, Unix nanoseconds
+	readTime         *readTime
+	solitude         solitude
+	neighbours       neighbours
+	readers          sync.Pool // of windows that short reads have used
+	quarantined      ward
+	peers            peerFigures
+	looking          sync.Mutex              // at the room: watchRoom
+	tight            time.Time               // when there was too little room; guarded by looking
+	giving           atomic.Bool             // free pages of the table back to the disk
+	alarms           atomic.Pointer[[]Alarm] // of all members; nil or empty: none
+	heeding          sync.Mutex              // of who sets alarms
+	inQuarantine     wards                   // other members, while this one leads
+	undecided        time.Time               // since when comparing has found no majority
+	scrub            scrubber
+	reseeding        sync.Mutex
+	reading          sync.Mutex      // the whole table, which another member has refused
+	receiving        atomic.Bool     // the leader's table is on its way to this member
+	levelSeen        atomic.Int64    // the feature level that is, or is about to be, in the data folder
+	keeping          sync.Mutex      // guards kept
+	kept             folder.Identity // as it is in the data folder
+	changing         sync.Mutex      // one change of the membership at a time
+	restoring        sync.Mutex      // one restore at a time
+	renewing         sync.Mutex      // one change of the credentials at a time
+	rotation         sync.Mutex      // one step of replacing the authority at a time
+	transferring     sync.Mutex      // the leadership is handed over once at a time
+	joins            chan struct{}
+	announce         chan struct{}
+	starts           []uint64      // numbers of the last starts, this one at the end
+	introduced       chan struct{} // closed when this start may take part in raft
+	denied           atomic.Bool   // the folder is not this member's any more
 
 	ctx     context.Context // ends with the member
 	cancel  context.CancelFunc
@@ -249,7 +250,10 @@ func (n *Node) start(context.Context) error {
 	n.started = true
 	n.trans.Begin(n.raft)
 	n.book.Follow(n.configuredAt)
-	n.batcher = &batcher{raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics, outrun: n.db.Outrun, landed: make(chan struct{}, 1)}
+	n.batcher = &batcher{
+		raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics,
+		outrun: func() bool { return n.db.Outrun(0) }, rows: n.fsm, landed: make(chan struct{}, 1),
+	}
 	n.news = commitNews{tell: n.tellCommit}
 	n.gauges(n.opt.Metrics)
 
@@ -291,7 +295,11 @@ func (n *Node) openPort(ln net.Listener) {
 	if n.opt.wire != nil {
 		wire = n.opt.wire(wire)
 	}
-	n.trans = transport.New(transport.Member{Serves: n.serves, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed}, wire)
+	n.applied.further = make(chan struct{}, 1)
+	n.trans = transport.New(transport.Member{
+		Serves: n.serves, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed,
+		Takes: (&intake{n: n}).takes, Applied: n.applied.further, Silence: n.opt.Timing.Heartbeat / 3,
+	}, wire)
 	answers := &callServer{ctx: n.ctx, removed: n.isRemoved, methods: map[string]handler{
 		callReadIndex: n.answerReadIndex,
 		callReadPoint: n.answerReadPoint,

@@ -161,7 +161,7 @@ func TestWaitingForAnIndex(t *testing.T) {
 
 func TestAnInboxHoldsALimitedAmount(t *testing.T) {
 	b := newInbox()
-	full := chunk{data: make([]byte, inboxBytes), items: 1, commands: 1}
+	full := chunk{data: make([]byte, inboxBytes), items: 1, load: load{bytes: inboxBytes, commands: 1}}
 	if err := b.put(t.Context(), full); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func TestAnInboxHoldsALimitedAmount(t *testing.T) {
 	}
 	put := make(chan error)
 	go func() { put <- b.put(t.Context(), full) }()
-	if got := b.take(nil, 1, 1); len(got) != 1 {
+	if got, _ := b.take(nil, load{}); len(got) != 1 {
 		t.Fatalf("took %d", len(got))
 	}
 	if err := <-put; err != nil {

@@ -39,6 +39,7 @@ type pending struct {
 	bytes   int    // of requests without an outcome
 	count   int    // of requests without an outcome
 	closed  bool
+	carried bool          // somebody has come to take requests since the last rewind
 	few     int           // less than so many are not worth taking: see enough
 	arrived chan struct{} // capacity 1: there is something to take
 
@@ -52,7 +53,7 @@ type slot struct {
 	call     *call
 	pos      int // in the call
 	req      command.Request
-	size     int   // encoded, at most
+	load     load  // its bytes: at most
 	deadline int64 // Unix nanoseconds
 	sent     bool  // taken at least once: it may be in a log somewhere
 }
@@ -100,13 +101,14 @@ func (p *pending) start(reqs []command.Request, deadline time.Time, tell func([]
 // takeIn says whether any of the requests was taken in. A call of which none
 // was is done.
 func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bool {
-	total := 0
+	var few [64]load
+	loads, total := few[:0], 0
 	for i := range reqs {
-		size := itemSize(&reqs[i])
-		if c.results[i].Err = p.check(&reqs[i], size); c.results[i].Err != nil {
+		l, err := p.check(&reqs[i])
+		if loads, c.results[i].Err = append(loads, l), err; err != nil {
 			continue
 		}
-		total += size
+		total += l.bytes
 		c.left++
 	}
 	p.mu.Lock()
@@ -131,7 +133,7 @@ func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bo
 		if c.results[i].Err != nil {
 			continue
 		}
-		*p.slot(p.end) = slot{call: c, pos: i, req: reqs[i], size: itemSize(&reqs[i]), deadline: deadline.UnixNano()}
+		*p.slot(p.end) = slot{call: c, pos: i, req: reqs[i], load: loads[i], deadline: deadline.UnixNano()}
 		p.end++
 	}
 	c.last = p.end - 1
@@ -144,30 +146,34 @@ func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bo
 }
 
 // check refuses what must not get into the log: a command that a state machine
-// does not know stops it, and with it the whole group.
-func (p *pending) check(r *command.Request, size int) error {
-	if size > p.limits.RequestBytes {
-		return command.ErrTooLarge
+// does not know stops it, and with it the whole group. Of others it gives the load.
+func (p *pending) check(r *command.Request) (load, error) {
+	l := load{bytes: itemSize(r), commands: len(r.Commands)}
+	if l.bytes > p.limits.RequestBytes {
+		return l, command.ErrTooLarge
 	}
 	if len(r.Commands) == 0 {
-		return errNoCommand
+		return l, errNoCommand
 	}
 	if !databasesExist(r) {
-		return errNoDatabase
+		return l, errNoDatabase
 	}
 	for _, c := range r.Commands {
 		if len(c) == 0 {
-			return errNoCommand
+			return l, errNoCommand
 		}
 		spec := p.table.Find(c[0])
 		if spec == nil {
-			return fault.New("ERR", fmt.Sprintf("unknown command '%.64s'", c[0]))
+			return l, fault.New("ERR", fmt.Sprintf("unknown command '%.64s'", c[0]))
 		}
 		if spec.Level > command.FirstLevel && spec.Level > p.level() {
-			return command.ErrLevel(spec, p.level())
+			return l, command.ErrLevel(spec, p.level())
+		}
+		if spec.Is(command.Copies) {
+			l.copies++
 		}
 	}
-	return nil
+	return l, nil
 }
 
 // databasesExist says whether all databases that a request names exist, and
@@ -227,20 +233,19 @@ func (p *pending) signal() {
 	}
 }
 
-// take appends encoded requests to dst, up to about maxBytes and maxCommands
-// but at least one if there is any, and says how many and with how many
-// commands.
-func (p *pending) take(dst []byte, maxBytes, maxCommands int) (out []byte, items, commands int) {
+// take appends encoded requests to dst, no more than most but at least one if
+// there is any, and says how many and what they come to.
+func (p *pending) take(dst []byte, most load) (out []byte, items int, taken load) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	bytes := 0
+	p.carried = true
 	for ; p.next < p.end; p.next++ {
 		s := p.slot(p.next)
 		if s.call == nil {
 			continue
 		}
-		n := len(s.req.Commands)
-		if items > 0 && (bytes+s.size > maxBytes || commands+n > maxCommands) {
+		more := taken.plus(s.load)
+		if items > 0 && !more.within(most) {
 			p.signal() // whoever takes next finds more
 			break
 		}
@@ -248,11 +253,9 @@ func (p *pending) take(dst []byte, maxBytes, maxCommands int) (out []byte, items
 			Origin: p.origin, Boot: p.boot, Seq: p.next, DoneBelow: p.first, Request: s.req,
 		})
 		s.sent = true
-		items++
-		commands += n
-		bytes += s.size
+		items, taken = items+1, more
 	}
-	return dst, items, commands
+	return dst, items, taken
 }
 
 // enough tells whether at least few requests wait to be taken. If not, arrived
@@ -294,7 +297,7 @@ func (p *pending) waiting() bool {
 func (p *pending) rewind() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.next = p.first
+	p.next, p.carried = p.first, false
 	if p.count > 0 {
 		p.signal()
 	}
@@ -333,7 +336,7 @@ func (p *pending) issued() uint64 {
 func (p *pending) finish(s *slot, r command.Result) {
 	c := s.call
 	c.results[s.pos] = r
-	p.bytes -= s.size
+	p.bytes -= s.load.bytes
 	p.count--
 	*s = slot{}
 	if c.left--; c.left > 0 {
@@ -389,16 +392,19 @@ func (p *pending) giveUp(c *call) {
 	defer p.mu.Unlock()
 	for s := max(c.first, p.first); s <= c.last && s < p.end; s++ {
 		if slot := p.slot(s); slot.call == c {
-			p.finish(slot, command.Result{Err: outcomeOf(slot)})
+			p.finish(slot, command.Result{Err: p.outcomeOf(slot)})
 		}
 	}
 	p.advance()
 }
 
 // outcomeOf is the reason why a request ended without an outcome.
-func outcomeOf(s *slot) error {
-	if s.sent {
+func (p *pending) outcomeOf(s *slot) error {
+	switch {
+	case s.sent:
 		return command.ErrUnknownOutcome
+	case p.carried && !p.closed: // its turn has not come
+		return command.ErrBusy
 	}
 	return command.ErrNoLeader
 }
@@ -410,7 +416,7 @@ func (p *pending) expire(now time.Time) {
 	t := now.UnixNano()
 	for s := p.first; s < p.end; s++ {
 		if slot := p.slot(s); slot.call != nil && slot.deadline <= t {
-			p.finish(slot, command.Result{Err: outcomeOf(slot)})
+			p.finish(slot, command.Result{Err: p.outcomeOf(slot)})
 		}
 	}
 	p.advance()
@@ -449,7 +455,7 @@ func (p *pending) abandon() {
 	defer p.mu.Unlock()
 	for s := p.first; s < p.end; s++ {
 		if slot := p.slot(s); slot.call != nil {
-			p.finish(slot, command.Result{Err: outcomeOf(slot)})
+			p.finish(slot, command.Result{Err: p.outcomeOf(slot)})
 		}
 	}
 	p.advance()

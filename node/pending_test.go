@@ -95,7 +95,7 @@ func TestEveryRequestGetsOneOutcome(t *testing.T) {
 						want++
 					}
 				}
-				_, items, _ := p.take(nil, 3000, 5)
+				_, items, _ := p.take(nil, load{bytes: 3000, commands: 5})
 				if (items == 0) != (want == 0) || items > want {
 					t.Fatalf("took %d of %d", items, want)
 				}
@@ -186,14 +186,21 @@ func TestTheReasonTellsWhetherItMayHaveHappened(t *testing.T) {
 		t.Errorf("what nobody took failed with %v", err)
 	}
 	sent := p.add([]command.Request{request(1)}, time.Now().Add(time.Hour))
-	p.take(nil, 1000, 10)
+	p.take(nil, load{bytes: 1000, commands: 10})
 	if err := p.wait(ctx, sent)[0].Err; !errors.Is(err, command.ErrUnknownOutcome) {
 		t.Errorf("what was taken failed with %v", err)
 	}
-	late := p.add([]command.Request{request(1)}, time.Now())
-	p.expire(time.Now().Add(time.Second))
-	if err := p.wait(t.Context(), late)[0].Err; !errors.Is(err, command.ErrNoLeader) {
-		t.Errorf("what waited too long failed with %v", err)
+	late := func() error {
+		c := p.add([]command.Request{request(1)}, time.Now())
+		p.expire(time.Now().Add(time.Second))
+		return p.wait(t.Context(), c)[0].Err
+	}
+	if err := late(); !errors.Is(err, command.ErrBusy) {
+		t.Errorf("what waited too long for its turn failed with %v", err)
+	}
+	p.rewind()
+	if err := late(); !errors.Is(err, command.ErrNoLeader) {
+		t.Errorf("what waited too long for a leader failed with %v", err)
 	}
 	p.shut()
 	if err := p.add([]command.Request{request(1)}, time.Now()).results[0].Err; !errors.Is(err, command.ErrClosing) {

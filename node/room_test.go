@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -83,4 +84,15 @@ func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
 	if b.brake(t.Context(), lightEntry-1); asked != 0 {
 		t.Error("a light entry has waited")
 	}
+}
+
+// Nothing else holds up what was let in before there was too much.
+func TestAHeavyEntryWaitsForAsLongAsItTakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		until := time.Now().Add(10 * longestBrake)
+		b := &batcher{metrics: newMetrics(metrics.NewSet()), outrun: func() bool { return time.Now().Before(until) }}
+		if b.brake(t.Context(), b.weight(load{bytes: 20, commands: 1, copies: 1})); b.outrun() {
+			t.Error("a command that copies has not waited for the checkpoint")
+		}
+	})
 }

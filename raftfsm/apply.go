@@ -125,11 +125,18 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.touched = append(f.touched, x.tx.Touched()...)
 	f.expired.Add(x.tx.Lapsed())
 	f.timed.Add(x.tx.Timed())
+	if x.next > 0 {
+		f.written.Add(x.written())
+		f.yield.Store(max((x.written()-int64(len(l.Data)))/int64(x.next), f.yield.Load()/2))
+	}
 	f.call.Tx = nil
 	f.commit(batch, l)
 	f.tellEffects(x.recording)
 	return nil
 }
+
+// written is how many bytes of rows, and of replies to writes, the entry has come to so far.
+func (x *run) written() int64 { return x.batch.Given() + x.answered }
 
 // item runs a request unless it ran before.
 func (x *run) item(it *Item) error {
@@ -231,7 +238,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	switch {
 	case !write && x.request == 0:
 		return command.Reply{}, nil // who wants to know reads for himself
-	case write && x.batch.Given()+x.answered > f.most:
+	case write && x.written() > f.most:
 		return command.Fail(command.ErrBusy), nil
 	case !write && (x.read > f.mostRead || x.readAll > 2*f.mostRead):
 		return command.Fail(command.ErrReplyTooLarge), nil

@@ -75,6 +75,8 @@ type FSM struct {
 	skipped atomic.Uint64
 	expired atomic.Int64
 	timed   atomic.Int64
+	written atomic.Int64
+	yield   atomic.Int64
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
@@ -155,6 +157,14 @@ func (f *FSM) Expired() int64 { return f.expired.Load() }
 // Timed counts the keys and fields that were given a time to expire since the start, as
 // keyspace.Tx.Timed does.
 func (f *FSM) Timed() int64 { return f.timed.Load() }
+
+// Written counts the bytes of the rows that were set or deleted since the start, and of the replies to
+// those writes.
+func (f *FSM) Written() int64 { return f.written.Load() }
+
+// Yield is how many such bytes commands have come to of late, each and beyond their own: the average
+// of an entry, which counts half with each further one.
+func (f *FSM) Yield() int64 { return f.yield.Load() }
 
 // Record turns on or off that Effects is told. What is committed after Record
 // has returned is told.

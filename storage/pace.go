@@ -57,9 +57,10 @@ const headStart = 1.0 / 4
 // Outrun says whether writers should wait a moment: since they began to press they
 // have taken more of the room that was left in memory than the checkpoint under way
 // has done of what was left of it. Who lets them all go on to Options.OverlayHard has
-// them all stand still there until it ends.
-func (db *DB) Outrun() bool {
+// them all stand still there until it ends. beyond is how many bytes more than that
+// these writers may come to.
+func (db *DB) Outrun(beyond int64) bool {
 	part := db.pace.sincePressed(db.pressed())
-	active, may, most := db.used()
+	active, may, most := db.used(beyond)
 	return float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)
 }

@@ -119,7 +119,7 @@ func TestWritersDoNotOutrunACheckpoint(t *testing.T) {
 			OverlayBudget: 2 * rows * large, OverlayHard: 4 * rows * large, CompactBytes: -1, steps: steps{bytes: large / hasteFactor},
 			Crash: func(point string) {
 				if writing.Load() && (strings.HasPrefix(point, "journal") || strings.HasPrefix(point, "checkpoint")) {
-					told = append(told, db.Outrun())
+					told = append(told, db.Outrun(0))
 				}
 			},
 		})
@@ -130,7 +130,7 @@ func TestWritersDoNotOutrunACheckpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		writing.Store(false)
-		if db.Outrun() {
+		if db.Outrun(0) {
 			t.Error("writers are told to wait for a checkpoint that is done")
 		}
 		return told

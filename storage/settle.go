@@ -133,16 +133,17 @@ func (db *DB) pause(worked time.Duration) {
 // room is how much of half of what may be written since the freeze is left, as a
 // part of it; below 0 it is more.
 func (db *DB) room() float64 {
-	active, may, _ := db.used()
+	active, may, _ := db.used(0)
 	return 1 - 2*float64(active)/float64(may)
 }
 
 // used is how many bytes were written since the freeze, how many may be before
-// checkpoints take no rests, times two, and at how many writers wait.
-func (db *DB) used() (active, may, most int64) {
+// checkpoints take no rests, times two, and at how many writers wait who may go so far
+// beyond Options.OverlayHard.
+func (db *DB) used(beyond int64) (active, may, most int64) {
 	active = db.activeBytes.Load()
 	frozen := db.overlayBytes.Load() - active
-	most = max(db.opt.OverlayHard-frozen, 1)
+	most = max(db.opt.OverlayHard+beyond-frozen, 1)
 	return active, max(min(db.opt.OverlayBudget, most), 1), most
 }
 

@@ -21,7 +21,7 @@ const (
 	Call    Kind = 1 // method, 0, arguments: a question
 	Answer  Kind = 2 // the answer of that id
 	Refusal Kind = 3 // the Error, as JSON, instead of it
-	Writes  Kind = 4 // requests for the log; id: how many << 32 | commands in them
+	Writes  Kind = 4 // requests for the log; id: how many << 32 | commands in them that copy << 24 | all commands
 )
 
 // Frame is one as it was read.

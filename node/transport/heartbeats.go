@@ -1,6 +1,10 @@
 package transport
 
-import "github.com/hashicorp/raft"
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // raft handles a heartbeat on the goroutine of its connection, which nobody
 // waits for. One that brings a new term is written to the log's files; if they
@@ -15,8 +19,17 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			rpc.Respond(nil, raft.ErrTransportShutdown)
 			return
 		}
+		t.hear()
 		handle(rpc)
 	})
+}
+
+// hear notes a sign of life of a leader.
+func (t *Transport) hear() { t.heard.Store(int64(time.Since(t.made))) }
+
+// silence is how long ago the last one was.
+func (t *Transport) silence() time.Duration {
+	return time.Since(t.made) - time.Duration(t.heard.Load())
 }
 
 // Close is part of raft.WithClose. It waits for heartbeats that are being

@@ -3,15 +3,17 @@
 //
 // raft's own transport does the encoding. Around it is what raft 1.7.3 does not do, or
 // not well: entries go out while this member's disk still writes them (ahead.go),
-// followers hear at once what is committed (commits.go, receive.go), connections that
-// have ended cost nothing (anew.go), nor do members that were away (away.go) and slow
-// lines (renewed.go), a leader knows until when it has led for sure (standing.go), and a
+// followers hear at once what is committed (commits.go), but no faster than they can carry it out
+// (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go)
+// and slow lines (renewed.go), a leader knows until when it has led for sure (standing.go), and a
 // follower that has nothing in common with it is brought back (astray.go).
 package transport
 
 import (
 	"io"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -30,6 +32,10 @@ type Transport struct {
 
 	receiving sync.Once
 	received  chan raft.RPC // capacity 1: news and their request wake raft once
+
+	made         time.Time
+	heard        atomic.Int64 // when a leader last was, as a time.Duration since made
+	leaderCommit atomic.Uint64
 
 	work chan func() // for goroutines that have nothing to do: beside
 
@@ -51,6 +57,13 @@ type Member struct {
 	Overtake func(term, end uint64) bool
 	// Installed is told of a snapshot that raft has taken over, before the sender is.
 	Installed func(index, term uint64)
+	// Takes is the last entry that the member's state machine may be given now, while it follows. It is
+	// called for each append, by one goroutine.
+	Takes func() uint64
+	// Applied receives when the state machine has come further.
+	Applied <-chan struct{}
+	// Silence is longer than the time between two heartbeats, and shorter than that until an election.
+	Silence time.Duration
 }
 
 // Wire is what raft asks of a *raft.NetworkTransport.
@@ -75,6 +88,14 @@ func NewWire(book *Book, streams *Streams, log hclog.Logger) Wire {
 // position is an entry of the log.
 type position struct{ index, term uint64 }
 
+// lastOf is the last entry that a follower has in common with the leader when it has taken a request.
+func lastOf(args *raft.AppendEntriesRequest) position {
+	if n := len(args.Entries); n > 0 {
+		return position{args.Entries[n-1].Index, args.Entries[n-1].Term}
+	}
+	return position{args.PrevLogEntry, args.PrevLogTerm}
+}
+
 // follower is what this leader knows of another member's log, in one term.
 type follower struct {
 	base    raft.AppendEntriesRequest // without entries, as of its last append
@@ -95,7 +116,10 @@ type follower struct {
 
 // New makes a member's Transport over w.
 func New(m Member, w Wire) *Transport {
-	return &Transport{Wire: w, member: m, peers: map[raft.ServerID]*follower{}, received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{})}
+	return &Transport{
+		Wire: w, member: m, peers: map[raft.ServerID]*follower{}, made: time.Now(),
+		received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{}),
+	}
 }
 
 // AppendEntries is part of raft.Transport.
@@ -185,13 +209,9 @@ func (t *Transport) exchange(id raft.ServerID, f *follower, args *raft.AppendEnt
 	if taken, err = t.ask(id, target, args, resp); !taken {
 		return false, err
 	}
-	last := position{args.PrevLogEntry, args.PrevLogTerm}
-	if n := len(args.Entries); n > 0 {
-		last = position{args.Entries[n-1].Index, args.Entries[n-1].Term}
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if last.index > f.matched.index {
+	if last := lastOf(args); last.index > f.matched.index {
 		f.matched = last
 	}
 	if t.peers[id] == f {

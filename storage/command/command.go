@@ -22,6 +22,7 @@ const (
 	Internal                  // proposed by nodes only, refused from clients
 	Walks                     // passes over elements, although Redis calls it Fast
 	WhenFull                  // a write that is carried out while there is too little room: it makes some, or the group needs it
+	Copies                    // a write that makes a key of others: its arguments do not say how much that is
 )
 
 // Spec describes a command: all that is known about it in one place.

@@ -97,6 +97,13 @@ var whenFull = map[string]bool{
 	"XACK": true, "XDEL": true, "XGROUP": true, "XTRIM": true, "XCLAIM": true, "XAUTOCLAIM": true, "XREADGROUP": true,
 }
 
+// copying are the writes that make a key of others.
+var copying = map[string]bool{
+	"COPY": true, "BITOP": true, "SORT": true, "GEORADIUS": true, "GEORADIUSBYMEMBER": true, "GEOSEARCHSTORE": true,
+	"SDIFFSTORE": true, "SINTERSTORE": true, "SUNIONSTORE": true,
+	"ZDIFFSTORE": true, "ZINTERSTORE": true, "ZUNIONSTORE": true, "ZRANGESTORE": true,
+}
+
 func (e entry) spec(g group) command.Spec {
 	rw, speed := "read", "slow"
 	if e.flags&command.Write != 0 {
@@ -118,6 +125,9 @@ func (e entry) spec(g group) command.Spec {
 	}
 	if whenFull[e.name] {
 		e.flags |= command.WhenFull
+	}
+	if copying[e.name] {
+		e.flags |= command.Copies
 	}
 	return command.Spec{
 		Name: e.name, Arity: e.arity, Flags: e.flags, Summary: e.summary, Group: g.name, Since: e.since,

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/storage/command"
+)
+
+// mostTogether sends a command many times at once, and says how many were in one entry at most.
+func mostTogether(t *testing.T, m *Node, times int, args ...string) int {
+	t.Helper()
+	entries := map[uint64]int{}
+	for _, r := range m.Propose(t.Context(), slices.Repeat([]command.Request{{Commands: []command.Args{command.New(args...)}}}, times)) {
+		must(t, r.Err)
+		entries[r.Index]++
+	}
+	return slices.Max(slices.Collect(maps.Values(entries)))
+}
+
+func TestAnEntryHasFewCommandsThatWriteMuch(t *testing.T) {
+	t.Parallel()
+	const fit = 4
+	large := strings.Repeat("v", entryRows/fit)
+	for role, at := range map[string]func(*group) int{"leader": (*group).leader, "follower": (*group).follower} {
+		t.Run(role, func(t *testing.T) {
+			g := form(t, 2, nil)
+			m := g.members[at(g)]
+			g.do(m, "SET", "large", large)
+			g.do(m, "SET", "small", "v")
+			if n := mostTogether(t, m, 4*fit, "COPY", "large", "k"); n > fit {
+				t.Errorf("the first copies of a large key were %d in an entry", n)
+			}
+			g.do(m, "LMOVE", "large", "k")
+			if n := mostTogether(t, m, 4*fit, "LMOVE", "large", "k"); n > 2*fit {
+				t.Errorf("commands that have written much before were %d in an entry", n)
+			}
+			if n := mostTogether(t, m, 1000, "COPY", "small", "k"); n <= 4*fit {
+				t.Errorf("copies of a small key were no more than %d in an entry", n)
+			}
+		})
+	}
+}
+
+// raft holds so many entries in memory, sends so many at a time and keeps so many on disk.
+func TestEntriesAreAMeasureOfBytes(t *testing.T) {
+	t.Parallel()
+	const size, writes = 3*logEntryMost + 1000, 5
+	g := form(t, 1, nil)
+	m := g.members[0]
+	for range writes {
+		g.do(m, "SET", "k", strings.Repeat("v", size))
+	}
+	last := m.raft.LastIndex()
+	bytes := 0
+	for index := last; index > 0; index-- {
+		var l raft.Log
+		must(t, m.logs.GetLog(index, &l))
+		if bytes += len(l.Data); bytes > int(last-index+1)*logEntryMost+size {
+			t.Fatalf("the last %d entries have %d KB", last-index+1, bytes>>10)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// tightLoad is one that would take gigabytes if nothing held it back.
+type tightLoad struct {
+	name     string
+	clients  int
+	pipeline int
+	before   func(t *testing.T, c *rawClient) // nil: nothing
+	command  func(client, i int) []string
+	// follower does something to one, again and again while the load lasts; nil: nothing.
+	follower func(p *os.Process, lasts time.Duration)
+}
+
+func tightLoads() []tightLoad {
+	mb := strings.Repeat("v", 1<<20)
+	huge := strings.Repeat(mb, 15)
+	elements := func(command string, thousands int) func(*testing.T, *rawClient) {
+		return func(t *testing.T, c *rawClient) {
+			for k := range thousands {
+				args := []string{command, "source"}
+				for i := range 1000 {
+					args = append(args, strconv.Itoa(k*1000+i), fmt.Sprint("element", k*1000+i))
+				}
+				c.send(args...)
+				c.flush(t, 1)
+			}
+		}
+	}
+	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
+	union := func(client, _ int) []string { return []string{"ZUNIONSTORE", fmt.Sprint("to", client), "1", "source"} }
+	set := func(keys int, value string) func(client, i int) []string {
+		return func(client, i int) []string { return []string{"SET", strconv.Itoa((client*7919 + i) % keys), value} }
+	}
+	pause := func(p *os.Process, stopped, running time.Duration) {
+		_ = p.Signal(syscall.SIGSTOP) // if it has ended, that is noticed later
+		time.Sleep(stopped)
+		_ = p.Signal(syscall.SIGCONT)
+		time.Sleep(running)
+	}
+	slow := func(p *os.Process, _ time.Duration) { pause(p, 45*time.Millisecond, 5*time.Millisecond) }
+	away := func(p *os.Process, lasts time.Duration) { pause(p, lasts/2, lasts/2) }
+	return []tightLoad{
+		{name: "unions of 2000 members", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union},
+		{name: "unions beside a follower that is away", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union, follower: away},
+		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
+		{name: "moves of 1 MB", clients: 50, pipeline: 16, command: always("LMOVE", "source", "source", "LEFT", "RIGHT"), before: func(t *testing.T, c *rawClient) {
+			c.send("RPUSH", "source", mb, mb)
+			c.flush(t, 1)
+		}},
+		{name: "values of 1 KB beside a slow follower", clients: 50, pipeline: 16, command: set(200_000, mb[:1<<10]), follower: slow},
+		{name: "values of 15 MB beside a follower that is away", clients: 1, pipeline: 1, command: set(10, huge), follower: away},
+		{name: "values of 15 MB from a crowd", clients: 200, pipeline: 1, command: set(10, huge)},
+		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
+		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
+			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
+		}},
+	}
+}
+
+// deafSubscribers subscribes to the channels 0 to 49, twice each, where a client is connected.
+func deafSubscribers(t *testing.T, at *rawClient) {
+	for i := range 100 {
+		c := dialRaw(t, at.conn.RemoteAddr().String())
+		t.Cleanup(c.close)
+		c.send("SUBSCRIBE", strconv.Itoa(i/2))
+		c.flush(t, 1)
+	}
+}
+
+// TestTightMemory has three nodes that reckon with 1 GB each under one load after the other, for PARLOR_TIGHT
+// seconds each. Clients may be told to wait, or be ended; no node may take more.
+func TestTightMemory(t *testing.T) {
+	seconds, err := strconv.Atoi(os.Getenv("PARLOR_TIGHT"))
+	if err != nil {
+		t.Skip("set PARLOR_TIGHT to how many seconds each load is to last")
+	}
+	t.Setenv("GOMEMLIMIT", "768MiB") // what a node sets for itself where it has 1 GB
+	for _, load := range tightLoads() {
+		t.Run(load.name, func(t *testing.T) {
+			g := startGroup(t, 3, nil)
+			leader := g.leader(t)
+			members := slices.Concat([]*member{leader}, slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return m == leader }))
+			var memories []*memoryWatch
+			for _, m := range members {
+				memories = append(memories, watchMemory(t, m))
+			}
+			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
+			g.settle(t)
+			g.agree(t)
+			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader, %d and %d at the followers",
+				done, refused, memories[0].most()>>20, memories[1].most()>>20, memories[2].most()>>20)
+			if slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
+				t.Error("a node took more than 1 GB of memory of its own")
+			}
+		})
+	}
+}
+
+// run says how many commands were carried out, and how many not.
+func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Duration) (done, refused int64) {
+	if l.before != nil {
+		c := dialRaw(t, leader.resp)
+		defer c.close()
+		l.before(t, c)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), lasts)
+	defer cancel()
+	var all sync.WaitGroup
+	var good, bad atomic.Int64
+	all.Go(func() {
+		for p, _ := follower.process(); l.follower != nil && ctx.Err() == nil; {
+			l.follower(p, lasts)
+		}
+	})
+	for client := range l.clients {
+		all.Go(func() {
+			c := dialRaw(t, leader.resp)
+			defer c.close()
+			for i, lost := 0, false; !lost && ctx.Err() == nil; {
+				for range l.pipeline {
+					c.send(l.command(client, i)...)
+					i++
+				}
+				for _, r := range c.flush(t, l.pipeline) {
+					if lost = bytes.HasPrefix(r, []byte("-LOST")); r[0] == '-' {
+						bad.Add(1)
+					} else {
+						good.Add(1)
+					}
+				}
+			}
+		})
+	}
+	if all.Wait(); good.Load() == 0 {
+		t.Error("no command was carried out")
+	}
+	return good.Load(), bad.Load()
+}

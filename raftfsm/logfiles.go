@@ -31,7 +31,8 @@ import (
 // after a start, of which nobody knows what it is.
 //
 // A file that the log has no more use for becomes the spare one if there is
-// none; else it goes in pieces (storage.Shed).
+// none; else it goes in pieces (storage.Shed). The log may be faster than either:
+// while such files pile up, they go first, and nothing rests.
 type LogFiles struct {
 	walfs.FS
 	dir  string
@@ -62,6 +63,9 @@ const (
 	spareShare = 16
 	// shortestRest is between two pieces of a file that goes.
 	shortestRest = 10 * time.Millisecond
+	// usedMost is how many files may wait to go without being a pile: those of one
+	// checkpoint.
+	usedMost = 4
 )
 
 // NewLogFiles is for the log in a folder, which must exist, in files of size
@@ -293,7 +297,8 @@ func (l *LogFiles) workOn() bool {
 
 // todo takes one thing that is to be done. The caller holds mu.
 func (l *LogFiles) todo() func() {
-	if a := l.ahead; a != nil {
+	piled := len(l.used) > usedMost
+	if a := l.ahead; a != nil && !piled {
 		l.ahead = nil
 		return func() { _ = a.write(l.rest) }
 	}
@@ -302,7 +307,7 @@ func (l *LogFiles) todo() func() {
 		used, l.used = l.used[n-1], l.used[:n-1]
 	}
 	switch {
-	case l.ready && used != "":
+	case piled || l.ready && used != "":
 		return func() { _ = l.giveBack(used) }
 	case !l.ready && (l.wanted || used != ""):
 		l.wanted = false
@@ -328,6 +333,12 @@ func (l *LogFiles) closed() bool {
 // rest leaves the disk to others after a step that took so long; false: there
 // is no time for another step.
 func (l *LogFiles) rest(took time.Duration) bool {
+	l.mu.Lock()
+	piled := len(l.used) > usedMost
+	l.mu.Unlock()
+	if piled {
+		return !l.closed()
+	}
 	select {
 	case <-time.After(max(spareRest*took, shortestRest)):
 		return true

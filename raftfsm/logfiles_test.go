@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -173,6 +174,33 @@ func TestTheLogUsesItsFilesAgain(t *testing.T) {
 	w = openWAL(t, dir, size)
 	defer w.Close()
 	readEntries(t, w, first, next)
+}
+
+// A log that takes each spare file as soon as it is made would otherwise fill the disk with its former ones.
+func TestFilesThatPileUpGoFirst(t *testing.T) {
+	const size, pile = 64 << 10, 3 * usedMost
+	dir := t.TempDir()
+	files, err := NewLogFiles(dir, size)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer files.Close()
+	files.working = true // the test does the work
+	for i := range pile {
+		name := fmt.Sprint(i, ".wal")
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600), files.Delete(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if files.prepare(); !files.rest(time.Hour) {
+		t.Error("there is no time to go on")
+	}
+	for range pile - usedMost {
+		files.workOn()
+	}
+	if all, _ := os.ReadDir(dir); len(all) != usedMost {
+		t.Errorf("%d files are there, want %d", len(all), usedMost)
+	}
 }
 
 // left are the files in the log's folder that are none of the log's.

@@ -41,6 +41,10 @@ func limitGC() {
 	}
 }
 
+// clientMemory is how many bytes Redis clients may have of what the process may hold; 0: that is
+// unknown. Rows that wait for a checkpoint take as many.
+func clientMemory() int64 { return int64(min(memory.Limit()/3, 1<<30)) }
+
 // paceGC keeps the pace of the garbage collector in proportion to what is in
 // use until ctx ends.
 func paceGC(ctx context.Context) {

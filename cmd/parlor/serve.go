@@ -120,6 +120,7 @@ the certificate before goes on.`,
 	flags.StringVar(&o.RESPKey, "resp-tls-key", "", "PEM file with its key")
 	flags.StringSliceVar(&f.respSettings, "resp-set", nil, "settings of the Redis protocol as CONFIG SET takes them, such as maxclients=20000,timeout=300")
 	flags.BoolVar(&o.RESPDebug, "resp-debug", false, "allow the harmless subcommands of DEBUG, for test suites")
+	o.RESPMemory = clientMemory()
 	groupFlags(flags, "Redis clients", "resp", "resp-password-file", "resp-tls-cert", "resp-tls-key", "resp-set", "resp-debug")
 	flags.StringVar(&o.Cluster, "cluster", "", "address of the cluster port, if it has changed (default "+server.DefaultCluster+" for a group of one)")
 	flags.StringVar(&o.Listen, "cluster-listen", "", "listening address of the cluster port, where it differs from --cluster")

@@ -50,6 +50,7 @@ type Options struct {
 	RESPKey      string
 	RESPSettings []string // names and values in turn, as CONFIG SET takes them
 	RESPDebug    bool     // allow DEBUG, for test suites
+	RESPMemory   int64    // bytes that all Redis clients may have unless RESPSettings say otherwise; 0: 1 GiB
 
 	// RESPPasswordFile is where ReadPassword finds RESPPassword.
 	RESPPasswordFile string

@@ -15,7 +15,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/parlorchat/parlor/api"
 	"github.com/parlorchat/parlor/core"
-	"github.com/parlorchat/parlor/metric/memory"
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/resp"
@@ -282,14 +281,10 @@ func (s *server) warnings() (list []string) {
 	return list
 }
 
-// clientMemory is how many bytes Redis clients may have of those of the process (0: unknown); rows that wait for a
-// checkpoint take as many.
-func clientMemory(limit uint64) int64 { return int64(min(limit/3, 1<<30)) }
-
 func (s *server) openRESP(door net.Listener) error {
 	config := resp.Config{
 		Addr: s.o.RESP, Password: s.o.RESPPassword, Version: s.o.Version, Status: s.respStatus, Others: s.member.Neighbours, Debug: s.o.RESPDebug,
-		Crowded: s.room.crowded, ClientMemory: clientMemory(memory.Limit()),
+		Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory,
 	}
 	for _, notice := range config.Notices() {
 		s.log.Warn(notice)

@@ -136,6 +136,8 @@ type batcher struct {
 	rows   writtenRows
 	copies copyWindow
 
+	writeNothing func() raft.ApplyFuture // see Node.writeNothing
+
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
 }
@@ -183,7 +185,7 @@ func (b *batcher) run(ctx context.Context) error {
 // raft refuses them, it refuses that one too.
 func (b *batcher) pad(size int) {
 	for range size / logEntryMost {
-		b.raft.ApplyLog(raft.Log{Data: raftfsm.EncodeParts(b.clock.now(), newSeed(), 0, nil)}, 0)
+		b.writeNothing()
 	}
 }
 

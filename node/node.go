@@ -252,7 +252,7 @@ func (n *Node) start(context.Context) error {
 	n.book.Follow(n.configuredAt)
 	n.batcher = &batcher{
 		raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics,
-		outrun: func() bool { return n.db.Outrun(0) }, rows: n.fsm, landed: make(chan struct{}, 1),
+		outrun: func() bool { return n.db.Outrun(0) }, rows: n.fsm, writeNothing: n.writeNothing, landed: make(chan struct{}, 1),
 	}
 	n.news = commitNews{tell: n.tellCommit}
 	n.gauges(n.opt.Metrics)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -66,9 +67,12 @@ func (db *DB) OpenStream() (*Stream, error) {
 	})
 	context.AfterFunc(s.ctx, func() { _ = r.CloseWithError(ErrClosed) })
 	go func() {
-		defer close(s.done)
-		_ = w.CloseWithError(b.writeTo(w)) // nil: io.EOF for the reader
+		out := &spool{db: db, from: b, used: s.used, to: w}
+		err := b.writeTo(out)
 		b.release()
+		_ = w.CloseWithError(cmp.Or(err, out.flush())) // nil: io.EOF for the reader
+		close(s.done)
+		out.discard()
 	}()
 	return s, nil
 }

@@ -102,7 +102,7 @@ type Limits struct {
 	OverlayBytes    int64         // rows in memory that call for a checkpoint; default 1/64 of the memory, 64 to 256 MiB, at most 1/64 of the disk
 	OverlayHard     int64         // … and that writes are refused at; default 4 × OverlayBytes up to 512 MiB, 2 × at least
 	CheckpointEvery time.Duration // longest time changed rows stay in memory only; default 30 s
-	LogBytes        int64         // of the log behind the checkpoint, kept for slow members; default 512 MiB, at most an eighth of the disk
+	LogBytes        int64         // of the log behind the checkpoint, kept for members that are away; default 512 MiB, at most an eighth of the disk
 	LogEntries      uint64        // the same, counted, instead of by size, but 16 to 128 at least; default 0: by size
 	ScrubBytes      int64         // of the table that all members compare per second; default 1 MiB
 	DiskFree        int64         // of each disk, to be free: below it the group takes only what makes room; default a tenth, at most 2 GiB; below 0: whatever

@@ -27,7 +27,7 @@ type machine struct {
 	logFiles  *raftfsm.LogFiles // that it is in
 	wal       *watchedLog
 	guarded   *raftfsm.LogStore
-	logs      raft.LogStore
+	logs      *raft.LogCache
 	stable    raft.StableStore
 }
 
@@ -38,8 +38,7 @@ const logCache = 64
 var clusterName = []byte("parlor-cluster")
 
 // streamRate is how fast a snapshot is sent to another member, in bytes per
-// second: the sender has writes to carry, and must be done before the log that
-// it keeps for the other one has passed (Limits.LogBytes).
+// second: the sender has writes to carry.
 const streamRate = 128 << 20
 
 func (m *machine) open(n *Node) (err error) {
@@ -202,7 +201,7 @@ func (m *machine) openState(n *Node) error {
 	n.levelSeen.Store(int64(n.id.GroupLevel()))
 	n.pending.level = m.fsm.Level
 	store := raftfsm.NewSnapshotStore(m.db, n.refuseTable)
-	m.snapshots = sentSnapshots{SnapshotStore: store, serves: n.serves, arrived: store.Arrived, coming: store.Coming, refused: store.Refused, metrics: n.metrics}
+	m.snapshots = sentSnapshots{SnapshotStore: store, serves: n.serves, arrived: store.Arrived, coming: store.Coming, refused: store.Refused, metrics: n.metrics, log: n.log}
 	var files raft.LogStore = m.files
 	if n.opt.store != nil {
 		files = n.opt.store(files)

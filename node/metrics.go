@@ -79,6 +79,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_raft_term", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("parlor_raft_commit_index", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("parlor_raft_last_index", func() float64 { return float64(n.raft.LastIndex()) })
+	gauge("parlor_log_bytes", func() float64 { return float64(n.opt.logSize()) })
 	gauge("parlor_applied_index", func() float64 { return float64(n.Applied()) })
 	gauge("parlor_apply_backlog_entries", func() float64 { return float64(n.backlog()) })
 	gauge("parlor_leader_known", func() float64 { return oneIf(n.Leader() != "") })

@@ -2,6 +2,7 @@ package node
 
 import (
 	"io"
+	"log/slog"
 
 	"github.com/hashicorp/raft"
 )
@@ -15,6 +16,7 @@ type sentSnapshots struct {
 	coming  func() bool
 	refused func() error
 	metrics *nodeMetrics
+	log     *slog.Logger
 }
 
 // Open is part of raft.SnapshotStore.
@@ -33,6 +35,7 @@ func (s sentSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 		return meta, r, nil
 	}
 	s.metrics.snapshotsSent.Inc()
+	s.log.Info("sending the table to a member that is further behind than the log reaches", "index", meta.Index, "bytes", meta.Size)
 	return meta, sentStream{r, s.metrics}, nil
 }
 

@@ -22,13 +22,15 @@ const awayLook = 50 * time.Millisecond
 // onceBack gives the error of a request to a follower when the
 // follower answers again, or when nothing is left to be sent to it: this member
 // has ceased to lead in the term, or the other one to be a member.
-func (t *Transport) onceBack(id raft.ServerID, target raft.ServerAddress, header raft.RPCHeader, term uint64, err error) error {
-	since := t.Standing.Now()
+func (t *Transport) onceBack(id raft.ServerID, target raft.ServerAddress, f *follower, err error) error {
+	t.setAway(f, true)
+	defer t.setAway(f, false)
+	term, since := f.base.Term, t.Standing.Now()
 	away := func() bool { return t.sendsTo(id, term) && !t.Standing.heard(id, term, since) }
 	answered := make(chan struct{})
 	t.beside(func() { // a look may take long: a heartbeat of raft's that gets through is as good
 		defer close(answered)
-		heartbeat := raft.AppendEntriesRequest{RPCHeader: header, Term: term}
+		heartbeat := f.base
 		for away() {
 			if _, failed := t.ask(id, target, &heartbeat, new(raft.AppendEntriesResponse)); failed == nil || t.hasEnded() {
 				return
@@ -46,6 +48,12 @@ func (t *Transport) onceBack(id raft.ServerID, target raft.ServerAddress, header
 		}
 	}
 	return err
+}
+
+func (t *Transport) setAway(f *follower, away bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f.away = away
 }
 
 // sendsTo says whether this member leads in a term, and the other one is in its

@@ -11,6 +11,7 @@ package transport
 
 import (
 	"io"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,6 +105,9 @@ type follower struct {
 	told    uint64   // commit index that it was sent, or is being sent
 	telling bool
 
+	snapshot uint64 // the last entry of the last snapshot that it was sent, or is being sent
+	away     bool   // a request has failed, and it has not answered since
+
 	conflict conflict
 
 	// What goes to it ahead of raft, and what raft knows of it: ahead.go.
@@ -133,7 +137,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		return nil
 	}
 	if err := t.append(id, f, args, resp); err != nil {
-		return t.onceBack(id, target, args.RPCHeader, args.Term, err)
+		return t.onceBack(id, target, f, err)
 	}
 	f.conflict.note(args, resp)
 	return nil
@@ -157,15 +161,18 @@ func (t *Transport) append(id raft.ServerID, f *follower, args *raft.AppendEntri
 
 // InstallSnapshot is part of raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	c := &t.follower(id, target, args.RPCHeader, args.Term).conflict
-	if t.holdsBack(c, args) {
+	f := t.follower(id, target, args.RPCHeader, args.Term)
+	if t.holdsBack(&f.conflict, args) {
 		return errOvertaking
 	}
+	t.mu.Lock()
+	f.snapshot = args.LastLogIndex
+	t.mu.Unlock()
 	if err := t.Wire.InstallSnapshot(id, target, args, resp, data); err != nil {
-		return t.onceBack(id, target, args.RPCHeader, args.Term, err)
+		return t.onceBack(id, target, f, err)
 	}
 	if resp.Success {
-		*c = conflict{}
+		f.conflict = conflict{}
 	}
 	return nil
 }
@@ -229,6 +236,25 @@ func (t *Transport) Acked(id raft.ServerID, term uint64) uint64 {
 		return f.matched.index
 	}
 	return 0
+}
+
+// Needs says from which entry on each follower needs this leader's log: its own last
+// one, or that of the snapshot that it is sent; 0: not known. Those who are away are
+// left out, and all if this member does not lead.
+func (t *Transport) Needs() map[raft.ServerID]uint64 {
+	t.mu.Lock()
+	peers := maps.Clone(t.peers)
+	t.mu.Unlock()
+	maps.DeleteFunc(peers, func(id raft.ServerID, f *follower) bool { return !t.sendsTo(id, f.base.Term) })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	needs := map[raft.ServerID]uint64{}
+	for id, f := range peers {
+		if !f.away {
+			needs[id] = max(f.matched.index, f.snapshot)
+		}
+	}
+	return needs
 }
 
 // beside runs f on another goroutine, on one that has done so before if there

@@ -1,0 +1,118 @@
+package node
+
+import (
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/node/transport"
+)
+
+// longLine is a wire on which a snapshot takes until the test says that it has arrived.
+type longLine struct {
+	transport.Wire
+	sent    chan<- uint64 // its last entry
+	arrived <-chan struct{}
+}
+
+func (w longLine) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	w.sent <- args.LastLogIndex
+	<-w.arrived
+	return w.Wire.InstallSnapshot(id, target, args, resp, data)
+}
+
+// sending is a group of one whose table is on its way to a newcomer.
+type sending struct {
+	*group
+	leader, newcomer *Node
+	disks            *fakeDisks
+	table            uint64 // its last entry
+	arrive           func()
+}
+
+func sendATable(t *testing.T, tune func(*Options)) *sending {
+	sent, arrived := make(chan uint64, 100), make(chan struct{})
+	s := &sending{disks: &fakeDisks{free: map[string]uint64{}}, arrive: sync.OnceFunc(func() { close(arrived) })}
+	s.group = form(t, 1, func(o *Options) {
+		shortLog(o)
+		o.disk, o.Timing.Stable = s.disks.of, time.Hour // the newcomer gets no vote
+		o.wire = func(w transport.Wire) transport.Wire { return longLine{w, sent, arrived} }
+		if tune != nil {
+			tune(o)
+		}
+	})
+	s.leader = s.members[0]
+	s.writeOn()
+	s.newcomer = s.join()
+	t.Cleanup(s.arrive) // before members are stopped
+	select {
+	case s.table = <-sent:
+	case <-time.After(time.Minute):
+		t.Fatal("the newcomer is sent no table")
+	}
+	return s
+}
+
+// writeOn writes more than is kept of the log as a rule, and a checkpoint. It says where the log begins then.
+func (s *sending) writeOn() uint64 {
+	s.fill(s.leader, 3*int(s.leader.trailingLogs()))
+	s.leader.checkpoint()
+	first, err := s.leader.logs.FirstIndex()
+	must(s.t, err)
+	return first
+}
+
+func TestAMemberWhoseTableTakesLongToArriveNeedsNoOtherOne(t *testing.T) {
+	t.Parallel()
+	s := sendATable(t, nil)
+	s.writeOn()
+	s.writeOn()
+	s.arrive()
+	s.converge()
+	if tables := s.newcomer.db.Stats().Epoch; tables != 1 {
+		t.Errorf("it was sent %d tables", tables)
+	}
+	caughtUp := s.newcomer.Applied()
+	s.wait("what was kept for it to go", func() bool { return s.writeOn() > caughtUp })
+}
+
+func TestNoLogIsKeptForAMemberWhenTheDiskGetsShort(t *testing.T) {
+	t.Parallel()
+	s := sendATable(t, nil)
+	s.disks.set(s.leader, 2*roomMost+2*logBytes)
+	if first := s.writeOn(); first <= s.table {
+		t.Errorf("the log begins at %d", first)
+	}
+	if alarms := s.leader.Alarms(); len(alarms) > 0 {
+		t.Errorf("it has come to an alarm: %v", alarms)
+	}
+}
+
+func TestNoLogIsKeptForAMemberThatIsBehindByMoreThanTheTable(t *testing.T) {
+	t.Parallel()
+	s := sendATable(t, func(o *Options) {
+		o.Limits.LogBytes, o.Limits.OverlayBytes, o.Limits.SegmentBytes = 256<<10, 256<<10, 64<<10
+	})
+	for range 32 {
+		s.do(s.leader, "SET", "k", strings.Repeat("v", 128<<10))
+	}
+	if first := s.writeOn(); first <= s.table {
+		t.Errorf("the log begins at %d", first)
+	}
+	s.arrive()
+	s.converge()
+}
+
+func TestNoLogIsKeptForAMemberThatIsAway(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, shortLog)
+	g.converge()
+	f := g.follower()
+	had := g.members[f].Applied()
+	g.kill(f)
+	s := &sending{group: g, leader: g.members[g.leader()]}
+	g.wait("the log to be cut", func() bool { return s.writeOn() > had+10 })
+}

@@ -81,6 +81,7 @@ type Node struct {
 	reseeding        sync.Mutex
 	reading          sync.Mutex      // the whole table, which another member has refused
 	receiving        atomic.Bool     // the leader's table is on its way to this member
+	received         atomic.Uint64   // … and has arrived, as of this entry; 0: not yet
 	levelSeen        atomic.Int64    // the feature level that is, or is about to be, in the data folder
 	keeping          sync.Mutex      // guards kept
 	kept             folder.Identity // as it is in the data folder

@@ -22,7 +22,8 @@ import (
 // term and its vote: what it has promised to the others holds, so it never
 // stops counting for the majority. The leader writes a checkpoint and sends
 // it; the member puts it in the place of its own and carries the entries of
-// its own log out on it.
+// its own log out on it. These must fit into its memory: if more is written while the
+// table is on its way, the member falls behind as a slow one does (intake.go).
 
 // Reseeded says what Reseed did.
 type Reseeded struct {
@@ -59,15 +60,18 @@ func (n *Node) Reseed(ctx context.Context) (Reseeded, error) {
 		return Reseeded{}, fault.New(fault.Invalid, "this node leads the group, so its state is the one that the others get: hand the leadership over first, with `parlor cluster transfer-leader`")
 	}
 	n.receiving.Store(true)
-	defer n.receiving.Store(false)
 	done, err := n.takeTable(ctx, leader)
 	for errors.Is(err, raftfsm.ErrSeedOld) && ctx.Err() == nil {
 		done, err = n.takeTable(ctx, leader)
 	}
+	n.receiving.Store(false)
 	if err != nil {
 		return Reseeded{}, err
 	}
 	n.log.Info("this node has been given the group's state", "from", leader, "index", done.Index, "bytes", done.Bytes)
+	if err := n.catchUpWith(ctx, leader); err != nil {
+		return Reseeded{}, err
+	}
 	if err := n.checkAgainst(ctx, leader); err != nil {
 		return Reseeded{}, err
 	}
@@ -81,6 +85,8 @@ func (n *Node) takeTable(ctx context.Context, leader string) (Reseeded, error) {
 		n.refuseTable(err)
 		return Reseeded{}, err
 	}
+	n.received.Store(in.State().Index)
+	defer n.received.Store(0)
 	if err := n.WaitApplied(ctx, in.State().Index); err != nil {
 		return Reseeded{}, errors.Join(fmt.Errorf("waiting for this node's log to come to entry %d: %w", in.State().Index, err), in.Discard())
 	}
@@ -112,7 +118,7 @@ func (n *Node) fetchTable(ctx context.Context, id, addr string) (in *storage.Inc
 		return nil, "", err
 	}
 	_, own := n.db.Checkpointed()
-	least := own.Index
+	least := max(own.Index, n.Applied()) // a checkpoint may be under way
 	if first > 0 {
 		least = max(least, first-1)
 	}
@@ -161,6 +167,20 @@ func readLine(r *bufio.Reader, v any) error {
 	return json.Unmarshal(line, v)
 }
 
+// catchUpWith returns when this member is near enough to another one to be compared with it, which
+// remembers its last states only; or when that one does not answer.
+func (n *Node) catchUpWith(ctx context.Context, id string) error {
+	for {
+		st := n.stateOf(ctx, id)
+		if st == nil || st.Applied <= n.Applied()+promoteLag {
+			return nil
+		}
+		if err := n.WaitApplied(ctx, st.Applied); err != nil {
+			return fmt.Errorf("catching up with %s: %w", id, err)
+		}
+	}
+}
+
 // checkAgainst compares this member's state with another's.
 func (n *Node) checkAgainst(ctx context.Context, id string) error {
 	args := hashArgs{Index: n.db.State().Index}
@@ -186,21 +206,14 @@ func (n *Node) serveSeed(conn *tls.Conn) {
 		return
 	}
 	stream, err := n.freshTable(req.Least)
-	if err == nil {
-		if err = n.await(n.writeNothing()); err != nil { // see snapshot
-			stream.Close()
-		}
-	}
 	if err != nil {
 		e := fault.New(fault.Internal, err.Error())
-		if leadershipMoved(err) {
-			e = errNotLeader
-		}
 		errors.As(err, &e)
 		_ = json.NewEncoder(conn).Encode(seedAnswer{Error: e}) // who has gone does not need it
 		return
 	}
 	defer stream.Close()
+	n.writeNothing() // see snapshot. Not waited for: the other one may be needed for it, and have no room until he has the table
 	n.log.Info("sending this node's state to another member", "member", peer, "index", stream.State().Index, "bytes", stream.Size())
 	if err = json.NewEncoder(conn).Encode(seedAnswer{Size: stream.Size()}); err == nil {
 		_, err = io.Copy(conn, stream)
@@ -230,11 +243,11 @@ func (n *Node) freshTable(least uint64) (*storage.Stream, error) {
 			return stream, nil
 		}
 		stream.Close()
-		n.checkpoint()
 		select {
 		case <-time.After(routeBackoff):
 		case <-ctx.Done():
 			return nil, command.ErrBusy
 		}
+		n.checkpoint() // however long it takes
 	}
 }

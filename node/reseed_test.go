@@ -1,9 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,32 +70,65 @@ func TestNobodyReadsThePastWhileAMemberIsReseeded(t *testing.T) {
 	readers.Wait()
 }
 
-// A member that writes checkpoints all the time is reseeded while it is written
-// to: what it is sent is not too old when it is here.
-func TestAMemberThatWritesCheckpointsIsReseeded(t *testing.T) {
-	t.Parallel()
-	g := form(t, 3, func(o *Options) {
-		o.Limits.CheckpointEvery, o.Timing.Housekeep = 1, 5*time.Millisecond
-	})
+// reseedBesideWrites has a follower reseeded three times while a value is written again and again.
+func (g *group) reseedBesideWrites(value string) {
 	leader, m := g.members[g.leader()], g.members[g.follower()]
-	over := make(chan struct{})
+	ctx, over := context.WithCancel(g.t.Context())
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for {
-			select {
-			case <-over:
-				return
-			default:
-				_, _ = try(t.Context(), leader, "INCR", "n")
-			}
+		for ctx.Err() == nil {
+			_, _ = try(ctx, leader, "SET", "k", value)
 		}
 	})
 	for range 3 {
 		g.reseed(m)
 	}
-	close(over)
+	over()
 	writer.Wait()
 	g.converge()
+}
+
+// What such a member is sent is not too old when it is here.
+func TestAMemberThatWritesCheckpointsIsReseeded(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) {
+		o.Limits.CheckpointEvery, o.Timing.Housekeep = 1, 5*time.Millisecond
+	})
+	g.reseedBesideWrites("v")
+}
+
+// In a group of two no write is taken without that member.
+func TestAMemberIsReseededWhileMoreIsWrittenThanItsMemoryHolds(t *testing.T) {
+	for _, members := range []int{2, 3} {
+		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
+			t.Parallel()
+			var tables atomic.Int64
+			g := form(t, members, func(o *Options) {
+				settled(o)
+				o.Timing.Housekeep = 5 * time.Millisecond
+				if o.Name != "m0" {
+					o.Limits.OverlayBytes, o.Limits.OverlayHard = slowHard/2, slowHard
+				}
+				o.Log = slog.New(slog.NewTextHandler(logLines(func(line string) {
+					if strings.Contains(line, "sending this node's state") && tables.Add(1) == 9 {
+						t.Error("the table is sent again and again")
+					}
+				}), nil))
+			})
+			for i := range 8 { // it takes a while
+				g.do(g.members[0], "SET", fmt.Sprint("large", i), strings.Repeat("v", 1<<20))
+			}
+			g.reseedBesideWrites(strings.Repeat("v", slowValue))
+		})
+	}
+}
+
+// logLines is told of each line of a log.
+type logLines func(string)
+
+func (l logLines) Write(p []byte) (int, error) {
+	l(string(p))
+	return len(p), nil
 }
 
 // A long read is at one instant: that others write on, even just when it begins,

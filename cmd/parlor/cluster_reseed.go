@@ -26,7 +26,9 @@ func clusterReseedCommand() *cobra.Command {
 		Use:   "reseed",
 		Short: "Replace this node's state by the leader's",
 		Long: `Throws the state of this machine's node away and gives it the leader's. The node's
-log stays, so it counts for the majority all the while.
+log stays, so it counts for the majority all the while. If more is written meanwhile
+than its memory holds, it falls behind until it has the state; should another node
+be down then, writes wait.
 
 The nodes of a group compare their states all the time. One whose state differs,
 because its disk or memory gave back something else than was written, or because

@@ -172,7 +172,7 @@ func readLine(r *bufio.Reader, v any) error {
 func (n *Node) catchUpWith(ctx context.Context, id string) error {
 	for {
 		st := n.stateOf(ctx, id)
-		if st == nil || st.Applied <= n.Applied()+promoteLag {
+		if st == nil || st.Applied <= n.Applied()+raftfsm.TrailLength/2 {
 			return nil
 		}
 		if err := n.WaitApplied(ctx, st.Applied); err != nil {

@@ -8,17 +8,17 @@ import (
 	"github.com/parlorchat/parlor/storage"
 )
 
-// trailLength is how many entries back the state hash is known: seconds under
+// TrailLength is how many entries back the state hash is known: seconds under
 // the heaviest load, so that members who are a little apart can be compared.
-const trailLength = 4096
+const TrailLength = 4096
 
 // trail remembers the state hash after each of the last entries, and whom to
 // call at an entry to come. It costs an entry a few stores; entries hold
 // hundreds of commands.
 type trail struct {
 	mu    sync.Mutex
-	steps [trailLength]step
-	count uint64 // steps ever taken; the last is at (count-1) % trailLength
+	steps [TrailLength]step
+	count uint64 // steps ever taken; the last is at (count-1) % TrailLength
 	armed *capture
 }
 
@@ -46,7 +46,7 @@ func (t *trail) note(s storage.State, afresh bool) {
 	if afresh {
 		t.count = 0
 	}
-	t.steps[t.count%trailLength] = step{s.Index, s.Hash}
+	t.steps[t.count%TrailLength] = step{s.Index, s.Hash}
 	t.count++
 	due := t.armed
 	if due != nil && s.Index >= due.index {
@@ -74,8 +74,8 @@ func (f *FSM) HashAt(index uint64) (storage.Hash, error) {
 	t := &f.trail
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for n := range min(t.count, trailLength) {
-		s := &t.steps[(t.count-1-n)%trailLength]
+	for n := range min(t.count, TrailLength) {
+		s := &t.steps[(t.count-1-n)%TrailLength]
 		switch {
 		case s.index == index:
 			return s.hash, nil
@@ -97,7 +97,7 @@ func (f *FSM) HashAt(index uint64) (storage.Hash, error) {
 func (f *FSM) CaptureAt(index uint64, fn func(*storage.Snapshot, error)) error {
 	t := &f.trail
 	t.mu.Lock()
-	last := t.steps[(t.count-1)%trailLength].index
+	last := t.steps[(t.count-1)%TrailLength].index
 	if last < index {
 		t.armed = &capture{index: index, fn: func() { fn(f.cfg.DB.Snapshot()) }}
 	}

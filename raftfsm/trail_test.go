@@ -27,7 +27,7 @@ func TestHashesOfFormerEntriesAreKnown(t *testing.T) {
 	if _, err := a.fsm.HashAt(51); !errors.Is(err, ErrTooEarly) {
 		t.Errorf("of an entry to come: %v", err)
 	}
-	for range trailLength {
+	for range TrailLength {
 		a.apply(&raft.Log{Index: a.fsm.Applied() + 1, Term: 1, Type: raft.LogConfiguration})
 	}
 	if _, err := a.fsm.HashAt(50); !errors.Is(err, ErrTooLate) {
@@ -35,7 +35,7 @@ func TestHashesOfFormerEntriesAreKnown(t *testing.T) {
 	}
 	a.mustSnapshot()
 	a.restart()
-	if got, err := a.fsm.HashAt(50 + trailLength); err != nil || got != want[50] {
+	if got, err := a.fsm.HashAt(50 + TrailLength); err != nil || got != want[50] {
 		t.Errorf("after a restart: %v, %v", got, err)
 	}
 }

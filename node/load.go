@@ -41,9 +41,10 @@ type copyWindow struct{ more atomic.Int64 }
 func (w *copyWindow) size() int { return 1 + int(w.more.Load()) }
 
 // landed is told of an entry with so many of them, and how many bytes of rows were written while it was
-// under way. What has not been needed of the window is forgotten: the next keys may be other ones.
+// under way. What is not needed of the window is forgotten, since the next keys may be other ones; by halves, since
+// the last entry of a pipeline has only what was left of it (as in RFC 7661).
 func (w *copyWindow) landed(copies int, written int64) {
 	if copies > 0 {
-		w.more.Store(int64(fitting(written/int64(copies), 2*copies) - 1))
+		w.more.Store(int64(fitting(written/int64(copies), max(2*copies, w.size()/2)) - 1))
 	}
 }

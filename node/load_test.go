@@ -64,3 +64,24 @@ func TestEntriesAreAMeasureOfBytes(t *testing.T) {
 		}
 	}
 }
+
+// A pipeline that does not fit into one entry ends with a small one.
+func TestASmallEntryDoesNotUndoWhatWasFoundOutAboutCopies(t *testing.T) {
+	var w copyWindow
+	for w.size() < 64 {
+		w.landed(w.size(), 100)
+	}
+	if w.landed(1, 100); w.size() != 32 {
+		t.Errorf("after one entry with a single copy, %d fit", w.size())
+	}
+	for range 4 {
+		w.landed(1, 100)
+	}
+	if w.size() != 2 {
+		t.Errorf("after five of them, %d fit", w.size())
+	}
+	w.more.Store(63)
+	if w.landed(1, entryRows); w.size() != 1 {
+		t.Errorf("after a large copy, %d fit", w.size())
+	}
+}

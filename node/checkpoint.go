@@ -33,12 +33,9 @@ func (n *Node) checkpointing(ctx context.Context) {
 	}
 }
 
-// checkpointDue: none is while the leader's table is on its way, or that would be
-// older than this member's own when it is here. A member without room in memory falls behind
-// meanwhile; it writes one only to get as far as a table that has arrived.
 func (n *Node) checkpointDue() bool {
 	bytes := n.db.OverlayBytes()
-	if n.receiving.Load() && (bytes < n.opt.Limits.OverlayHard || n.Applied() >= n.received.Load()) {
+	if n.awaitsSeed(bytes) {
 		return false
 	}
 	if bytes >= n.opt.Limits.OverlayBytes {

@@ -79,17 +79,16 @@ type Node struct {
 	undecided        time.Time               // since when comparing has found no majority
 	scrub            scrubber
 	reseeding        sync.Mutex
-	reading          sync.Mutex      // the whole table, which another member has refused
-	receiving        atomic.Bool     // the leader's table is on its way to this member
-	received         atomic.Uint64   // … and has arrived, as of this entry; 0: not yet
-	levelSeen        atomic.Int64    // the feature level that is, or is about to be, in the data folder
-	keeping          sync.Mutex      // guards kept
-	kept             folder.Identity // as it is in the data folder
-	changing         sync.Mutex      // one change of the membership at a time
-	restoring        sync.Mutex      // one restore at a time
-	renewing         sync.Mutex      // one change of the credentials at a time
-	rotation         sync.Mutex      // one step of replacing the authority at a time
-	transferring     sync.Mutex      // the leadership is handed over once at a time
+	seed             atomic.Pointer[seed] // nil: none is on its way to this member
+	reading          sync.Mutex           // the whole table, which another member has refused
+	levelSeen        atomic.Int64         // the feature level that is, or is about to be, in the data folder
+	keeping          sync.Mutex           // guards kept
+	kept             folder.Identity      // as it is in the data folder
+	changing         sync.Mutex           // one change of the membership at a time
+	restoring        sync.Mutex           // one restore at a time
+	renewing         sync.Mutex           // one change of the credentials at a time
+	rotation         sync.Mutex           // one step of replacing the authority at a time
+	transferring     sync.Mutex           // the leadership is handed over once at a time
 	joins            chan struct{}
 	announce         chan struct{}
 	starts           []uint64      // numbers of the last starts, this one at the end

@@ -59,12 +59,10 @@ func (n *Node) Reseed(ctx context.Context) (Reseeded, error) {
 	case n.id.NodeID:
 		return Reseeded{}, fault.New(fault.Invalid, "this node leads the group, so its state is the one that the others get: hand the leadership over first, with `parlor cluster transfer-leader`")
 	}
-	n.receiving.Store(true)
 	done, err := n.takeTable(ctx, leader)
 	for errors.Is(err, raftfsm.ErrSeedOld) && ctx.Err() == nil {
 		done, err = n.takeTable(ctx, leader)
 	}
-	n.receiving.Store(false)
 	if err != nil {
 		return Reseeded{}, err
 	}
@@ -78,15 +76,31 @@ func (n *Node) Reseed(ctx context.Context) (Reseeded, error) {
 	return done, n.release()
 }
 
+// seed is a table that this member has asked for.
+type seed struct {
+	from  string // node id
+	index uint64 // of its last entry; 0: it has not arrived yet
+}
+
+// awaitsSeed says whether no checkpoint is to be written of so many bytes in memory, because
+// a table that was asked for would be older than that. A member without room writes one all the same if it
+// has yet to get as far as that table; and if the sender does not lead any more: he may hang, and the
+// next leader need this member.
+func (n *Node) awaitsSeed(bytes int64) bool {
+	s := n.seed.Load()
+	return s != nil && (bytes < n.opt.Limits.OverlayHard || n.Applied() >= s.index && n.Leader() == s.from)
+}
+
 // takeTable puts the leader's table in the place of this member's.
 func (n *Node) takeTable(ctx context.Context, leader string) (Reseeded, error) {
+	n.seed.Store(&seed{from: leader})
+	defer n.seed.Store(nil)
 	in, _, err := n.fetchTable(ctx, leader, n.book.Find(leader))
 	if err != nil {
 		n.refuseTable(err)
 		return Reseeded{}, err
 	}
-	n.received.Store(in.State().Index)
-	defer n.received.Store(0)
+	n.seed.Store(&seed{from: leader, index: in.State().Index})
 	if err := n.WaitApplied(ctx, in.State().Index); err != nil {
 		return Reseeded{}, errors.Join(fmt.Errorf("waiting for this node's log to come to entry %d: %w", in.State().Index, err), in.Discard())
 	}

@@ -123,6 +123,19 @@ func TestAMemberIsReseededWhileMoreIsWrittenThanItsMemoryHolds(t *testing.T) {
 	}
 }
 
+func TestAMemberDoesNotHoldUpTheNextLeaderForATableThatNeverComes(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) {
+		settled(o)
+		if o.Name == "m2" {
+			o.Limits.OverlayBytes, o.Limits.OverlayHard = slowHard/2, slowHard
+		}
+	})
+	g.members[2].seed.Store(&seed{from: "a leader who hangs"})
+	g.kill(1)
+	g.outwrite(3 * 64)
+}
+
 // logLines is told of each line of a log.
 type logLines func(string)
 

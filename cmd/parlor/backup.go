@@ -23,7 +23,8 @@ func backupCommand() *cobra.Command {
 		Short: "Write a backup of the whole group to a file, while everybody works",
 		Long: `Asks the running node of a data folder for a backup of the group's state: everything
 that was acknowledged before, on whichever node. Any node can be asked, best one
-that does not lead. Nobody waits for it; --rate bounds what it takes from the disk.
+that does not lead. Nobody waits for it; --rate bounds what it takes from the disk,
+unless the table grows faster than that meanwhile: then the node copies the rest aside.
 
 The file is checked while it is written, and appears under its name only when it is
 whole. It holds everything, passwords' hashes and keys too: keep it as you keep the

@@ -23,6 +23,21 @@ type keptLog struct {
 	n *Node
 }
 
+// GetLog is part of raft.LogStore. Just before the log's first entry it may give a stand-in.
+func (l keptLog) GetLog(index uint64, out *raft.Log) error {
+	err := l.LogCache.GetLog(index, out)
+	if !errors.Is(err, raft.ErrLogNotFound) {
+		return err
+	}
+	if first, _ := l.FirstIndex(); first == index+1 {
+		if standIn, ok := l.n.trans.StandIn(index); ok {
+			*out = standIn
+			return nil
+		}
+	}
+	return err
+}
+
 // DeleteRange is part of raft.LogStore. Of the log's beginning it may remove less than it is asked to.
 func (l keptLog) DeleteRange(first, last uint64) error {
 	end, err := l.LastIndex()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"io"
 	"strings"
 	"sync"
@@ -77,6 +78,30 @@ func TestAMemberWhoseTableTakesLongToArriveNeedsNoOtherOne(t *testing.T) {
 	}
 	caughtUp := s.newcomer.Applied()
 	s.wait("what was kept for it to go", func() bool { return s.writeOn() > caughtUp })
+}
+
+func TestAMemberWhoseTableTakesLongAfterARestoreNeedsNoOtherOne(t *testing.T) {
+	t.Parallel()
+	sent, arrived := make(chan uint64, 100), make(chan struct{})
+	g := form(t, 1, func(o *Options) {
+		o.Timing.Stable = time.Hour // the follower gets no vote
+		o.wire = func(w transport.Wire) transport.Wire { return longLine{w, sent, arrived} }
+	})
+	leader, follower := g.members[0], g.join()
+	arrive := sync.OnceFunc(func() { close(arrived) })
+	t.Cleanup(arrive)
+	g.converge()
+	file, _ := backupOf(t, leader)
+	_, err := leader.Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
+	must(t, err)
+	g.wait("the table to be sent", func() bool { return len(sent) > 0 })
+	g.do(leader, "SET", "k", "since")
+	must(t, leader.checkpointAt(t.Context(), leader.Applied()))
+	arrive()
+	g.converge()
+	if tables := follower.db.Stats().Epoch; tables != 1 {
+		t.Errorf("it was sent %d tables", tables)
+	}
 }
 
 func TestNoLogIsKeptForAMemberWhenTheDiskGetsShort(t *testing.T) {

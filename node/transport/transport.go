@@ -5,8 +5,8 @@
 // not well: entries go out while this member's disk still writes them (ahead.go),
 // followers hear at once what is committed (commits.go), but no faster than they can carry it out
 // (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go)
-// and slow lines (renewed.go), a leader knows until when it has led for sure (standing.go), and a
-// follower that has nothing in common with it is brought back (astray.go).
+// and slow lines (renewed.go), a leader knows until when it has led for sure (standing.go), a follower that has
+// the table from which the log begins needs no other (origin.go), and one that has nothing in common with the leader is brought back (astray.go).
 package transport
 
 import (
@@ -105,8 +105,8 @@ type follower struct {
 	told    uint64   // commit index that it was sent, or is being sent
 	telling bool
 
-	snapshot uint64 // the last entry of the last snapshot that it was sent, or is being sent
-	away     bool   // a request has failed, and it has not answered since
+	snapshot position // the last entry of the last snapshot that it was sent, or is being sent
+	away     bool     // a request has failed, and it has not answered since
 
 	conflict conflict
 
@@ -131,6 +131,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat
 		_, err := t.ask(id, target, args, resp)
 		return err
+	}
+	if hasStandIn(args) {
+		return errStandIn
 	}
 	f := t.follower(id, target, args.RPCHeader, args.Term)
 	if t.turnsAway(&f.conflict, args, resp) {
@@ -166,7 +169,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 		return errOvertaking
 	}
 	t.mu.Lock()
-	f.snapshot = args.LastLogIndex
+	f.snapshot = position{args.LastLogIndex, args.LastLogTerm}
 	t.mu.Unlock()
 	if err := t.Wire.InstallSnapshot(id, target, args, resp, data); err != nil {
 		return t.onceBack(id, target, f, err)
@@ -242,19 +245,25 @@ func (t *Transport) Acked(id raft.ServerID, term uint64) uint64 {
 // one, or that of the snapshot that it is sent; 0: not known. Those who are away are
 // left out, and all if this member does not lead.
 func (t *Transport) Needs() map[raft.ServerID]uint64 {
-	t.mu.Lock()
-	peers := maps.Clone(t.peers)
-	t.mu.Unlock()
-	maps.DeleteFunc(peers, func(id raft.ServerID, f *follower) bool { return !t.sendsTo(id, f.base.Term) })
+	peers := t.led()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	needs := map[raft.ServerID]uint64{}
 	for id, f := range peers {
 		if !f.away {
-			needs[id] = max(f.matched.index, f.snapshot)
+			needs[id] = max(f.matched.index, f.snapshot.index)
 		}
 	}
 	return needs
+}
+
+// led gives the followers of this leader in its term; none if it does not lead.
+func (t *Transport) led() map[raft.ServerID]*follower {
+	t.mu.Lock()
+	peers := maps.Clone(t.peers)
+	t.mu.Unlock()
+	maps.DeleteFunc(peers, func(id raft.ServerID, f *follower) bool { return !t.sendsTo(id, f.base.Term) })
+	return peers
 }
 
 // beside runs f on another goroutine, on one that has done so before if there

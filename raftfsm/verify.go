@@ -9,7 +9,7 @@ import (
 
 // Verify reads all rows of a table and checks that they agree with each other
 // and with the hash in the state: that of the keys and of the requests that
-// were carried out. It takes time and memory in proportion to the table.
+// were carried out. For what it takes, see keyspace.Verify.
 func Verify(rows storage.Reader, state storage.State) error {
 	keys, err := state.Hash, error(nil)
 	rows.Ascend([]byte{systemRow}, []byte{systemRow + 1}, func(key, value []byte) bool {

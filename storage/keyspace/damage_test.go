@@ -1,8 +1,11 @@
 package keyspace_test
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +83,96 @@ func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
 		if err := s.Verify(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("row %q names no", key)) {
 			t.Errorf("a row %q: %v", key, err)
 		}
+	}
+}
+
+// Whatever row is lost, has another value, or stands under another key as well.
+func TestVerifyMissesNoRow(t *testing.T) {
+	s := variety(t)
+	s.Rows.Collect() // nobody cares about garbage
+	var rows []storage.Row
+	s.Rows.Ascend(nil, nil, func(k, v []byte) bool {
+		rows = append(rows, storage.Row{Key: k, Value: v})
+		return true
+	})
+	for _, r := range rows {
+		longer := func(b []byte) []byte { return append(slices.Clip(b), 1) }
+		elsewhere := slices.Clone(r.Key)
+		elsewhere[1] ^= 0x40 // another room, or object
+		for what, damage := range map[string]func(){
+			"lost":                      func() { s.Rows.Delete(r.Key) },
+			"longer":                    func() { s.Rows.Set(r.Key, longer(r.Value)) },
+			"under another name":        func() { s.Rows.Delete(r.Key); s.Rows.Set(longer(r.Key), r.Value) },
+			"under another name, too":   func() { s.Rows.Set(longer(r.Key), r.Value) },
+			"with another owner, again": func() { s.Rows.Set(elsewhere, r.Value) },
+		} {
+			s.Rows.Mark()
+			if damage(); s.Verify() == nil {
+				t.Errorf("row %q is %s, and nothing is found", r.Key, what)
+			}
+			s.Rows.Rollback()
+		}
+	}
+}
+
+func TestVerifyNamesTheKeyThatAnIndexLacks(t *testing.T) {
+	s := variety(t)
+	s.Rows.Ascend([]byte{'t'}, nil, func(k, _ []byte) bool {
+		if !bytes.HasSuffix(k, b("string")) {
+			return true
+		}
+		s.Rows.Delete(k)
+		return false
+	})
+	if err := s.Verify(); err == nil || !strings.Contains(err.Error(), `key "string": not in the expiry index`) {
+		t.Error(err)
+	}
+}
+
+// effort counts what is asked of rows.
+type effort struct {
+	storage.Reader
+	lookUps, bytes int
+}
+
+func (e *effort) Get(key []byte) ([]byte, bool) {
+	e.lookUps++
+	return e.Reader.Get(key)
+}
+
+func (e *effort) Ascend(from, to []byte, fn func(key, value []byte) bool) {
+	e.Reader.Ascend(from, to, func(k, v []byte) bool {
+		e.bytes += len(k) + len(v)
+		return fn(k, v)
+	})
+}
+
+// Where a table is larger than memory, each look-up waits for the disk, and what is read twice comes from it twice.
+func TestVerifyReadsInOrderAndOnce(t *testing.T) {
+	s := &keyspacetest.State{Now: 1000}
+	err := s.Write(func(tx *keyspace.Tx) (err error) {
+		for i := 0; i < 10_000 && err == nil; i++ {
+			name := fmt.Appendf(nil, "%0200d", i)
+			_, err = tx.ZAddAll(b("zset"), []keyspace.Scored{{Member: name, Score: float64(i)}})
+			err = errors.Join(err, tx.SetEx(name, name, 9000))
+		}
+		return err
+	})
+	all, used := &effort{Reader: &s.Rows}, &effort{Reader: &s.Rows}
+	all.Ascend(nil, nil, func(_, _ []byte) bool { return true })
+	if err := errors.Join(err, keyspace.Verify(used, s.Hash)); err != nil {
+		t.Fatal(err)
+	}
+	if used.lookUps > 0 || used.bytes > all.bytes*11/10 {
+		t.Errorf("%d look-ups, and %d bytes read of %d", used.lookUps, used.bytes, all.bytes)
+	}
+	for _, beside := range []string{"z\xff", "m\x7f"} { // behind what is leapt over
+		s.Rows.Mark()
+		s.Rows.Set(b(beside+"12345678"), b("v"))
+		if s.Verify() == nil {
+			t.Errorf("a row that begins with %q is not found", beside)
+		}
+		s.Rows.Rollback()
 	}
 }
 

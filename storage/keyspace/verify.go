@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/parlorchat/parlor/storage"
 )
@@ -12,9 +13,35 @@ import (
 // Verify reads all rows and checks that they agree with each other and with
 // the hash of the state: counts, sums, the expiry and scan indexes, both
 // halves of sorted sets, the books of consumer groups, and that no row is
-// without an owner. It takes time and memory in proportion to the table.
+// without an owner.
+//
+// It is made for tables that are larger than memory: rows are read in order, and once. An
+// index is compared by its sum with that of the rows which it ought to have; they are looked
+// up only if the sums differ, to tell which is wrong. It takes 8 bytes of memory for each key that has rows of its own.
 func Verify(rows storage.Reader, hash storage.Hash) error {
-	v := verifier{rows: rows, owned: map[uint64]string{}, doomed: map[uint64]bool{}}
+	v := verifier{rows: rows}
+	if v.table(hash); v.awaited != (storage.Hash{}) {
+		v = verifier{rows: rows, looksUp: true}
+		if v.table(hash); len(v.errs) == 0 {
+			v.fail("an index has other rows than it ought to")
+		}
+	}
+	return errors.Join(v.errs...)
+}
+
+type verifier struct {
+	rows    storage.Reader
+	looksUp bool         // for each row that an index ought to have
+	awaited storage.Hash // the sum of these rows, less that of those which were met
+	total   storage.Hash
+	rooms   [][]byte       // their numbers
+	times   map[byte]int64 // of a room: rows that the indexes of times must have
+	owned   []uint64       // objects that keys have
+	doomed  []uint64       // objects of rooms that were left
+	errs    []error
+}
+
+func (v *verifier) table(hash storage.Hash) {
 	for slot := range storage.RoomCount {
 		v.room(slot)
 	}
@@ -24,19 +51,20 @@ func Verify(rows storage.Reader, hash storage.Hash) error {
 	v.left()
 	v.strays()
 	v.orphans()
-	return errors.Join(v.errs...)
 }
 
-type verifier struct {
-	rows  storage.Reader
-	total storage.Hash
-	owned map[uint64]string // object → meta row
-	rooms [][]byte          // their numbers
-	times map[byte]int64    // of a room: rows that the indexes of times must have
-	// doomed are the objects of rooms that were left.
-	doomed map[uint64]bool
-	errs   []error
+// lacks notes a row that an index ought to have, and says whether it is known not to.
+func (v *verifier) lacks(row, value []byte) bool {
+	v.awaited = v.awaited.Add(storage.RowHash(row, value))
+	if !v.looksUp {
+		return false
+	}
+	have, ok := v.rows.Get(row)
+	return !ok || !bytes.Equal(have, value)
 }
+
+// meet notes a row that an index has.
+func (v *verifier) meet(row, value []byte) { v.awaited = v.awaited.Sub(storage.RowHash(row, value)) }
 
 func (v *verifier) fail(format string, args ...any) {
 	if len(v.errs) < 20 {
@@ -69,7 +97,11 @@ func (v *verifier) room(slot int) {
 	v.total = v.total.Add(want.Hash)
 	for first, n := range map[byte]int64{rowExpiry: v.times[rowExpiry], rowWake: v.times[rowWake], rowScan: want.Keys} {
 		prefix := append([]byte{first}, numbered...)
-		v.rows.Ascend(prefix, storage.EndOf(prefix), func(_, _ []byte) bool { n--; return true })
+		v.rows.Ascend(prefix, storage.EndOf(prefix), func(k, val []byte) bool {
+			v.meet(k, val)
+			n--
+			return true
+		})
 		if n != 0 {
 			v.fail("slot %d: its index %q has %d rows too few", slot, first, n)
 		}
@@ -97,30 +129,25 @@ func (v *verifier) key(o *object, value []byte, room *storage.Room) {
 		room.Expires++
 	}
 	if at := o.gone(); at != 0 {
-		if by, ok := v.rows.Get(timeRow(rowExpiry, at, o.row, o.head)); !ok || !bytes.Equal(by, o.goneBy()) {
+		if v.lacks(timeRow(rowExpiry, at, o.row, o.head), o.goneBy()) {
 			v.fail("key %q: not in the expiry index", o.key())
 		}
 		v.times[rowExpiry]++
 	}
 	if at := o.wake(); at != 0 {
-		if _, ok := v.rows.Get(timeRow(rowWake, at, o.row, o.head)); !ok {
+		if v.lacks(timeRow(rowWake, at, o.row, o.head), nil) {
 			v.fail("key %q: not in the index of fields that expire", o.key())
 		}
 		v.times[rowWake]++
 	}
-	if owned, ok := v.rows.Get(scanRow(o.row, o.head)); !ok {
-		v.fail("key %q: not in the scan index", o.key())
-	} else if !bytes.Equal(owned, o.owned()) {
-		v.fail("key %q: the scan index does not name its rows", o.key())
+	if v.lacks(scanRow(o.row, o.head), o.owned()) {
+		v.fail("key %q: not in the scan index, or with other rows than its own", o.key())
 	}
 	if !o.apart {
 		v.body(o)
 		return
 	}
-	if other, ok := v.owned[o.id]; ok {
-		v.fail("keys %q and %q have the same rows", other, o.key())
-	}
-	v.owned[o.id] = string(o.key())
+	v.owned = append(v.owned, o.id)
 	v.apart(o)
 }
 
@@ -200,10 +227,11 @@ func (v *verifier) apart(o *object) {
 		each(rowZSet, func(k, val []byte) {
 			if k[9] == '0' {
 				placed(k, memberHead)
-				if _, ok := v.rows.Get(scoreRow(nil, o.id, readScore(val), k[memberHead:])); !ok {
+				if v.lacks(scoreRow(nil, o.id, readScore(val), k[memberHead:]), nil) {
 					v.fail("key %q: member %q is not in the order", o.key(), k[memberHead:])
 				}
 			} else {
+				v.meet(k, val)
 				scores++
 			}
 		})
@@ -267,6 +295,7 @@ func (v *verifier) fieldTimes(o *object, each func(byte, func(k, val []byte))) {
 	var byTime int64
 	each(rowField, func(k, val []byte) {
 		if k[9] == '1' {
+			v.meet(k, val)
 			byTime++
 			return
 		}
@@ -279,7 +308,7 @@ func (v *verifier) fieldTimes(o *object, each func(byte, func(k, val []byte))) {
 		if _, ok := v.rows.Get(elementRow(nil, rowHash, o.id, field)); !ok {
 			v.fail("key %q: field %q expires and is not there", o.key(), field)
 		}
-		if _, ok := v.rows.Get(fieldAtRow(nil, o.id, at, field)); !ok {
+		if v.lacks(fieldAtRow(nil, o.id, at, field), nil) {
 			v.fail("key %q: field %q is not in the order of times", o.key(), field)
 		}
 	})
@@ -318,10 +347,11 @@ func (v *verifier) stream(o *object, each func(byte, func(k, val []byte))) (entr
 			head := k[10 : len(k)-16]
 			of := append(append(appendID(nil, rowStream, o.id), kindPendingOf), head...)
 			of = append(appendName(of, val[16:]), k[len(k)-16:]...)
-			if _, ok := v.rows.Get(of); !ok {
+			if v.lacks(of, nil) {
 				v.fail("key %q: pending entry %v is not its consumer's", o.key(), readStreamID(k[len(k)-16:]))
 			}
 		case kindPendingOf:
+			v.meet(k, val)
 			pendingOf++
 		default:
 			v.fail("key %q: row %q is of no kind", o.key(), k)
@@ -352,7 +382,7 @@ func (v *verifier) left() {
 		prefix := append([]byte{rowScan}, k[1:]...)
 		v.rows.Ascend(prefix, storage.EndOf(prefix), func(k, owned []byte) bool {
 			if len(owned) > 8 {
-				v.doomed[binary.BigEndian.Uint64(owned[len(owned)-8:])] = true
+				v.doomed = append(v.doomed, binary.BigEndian.Uint64(owned[len(owned)-8:]))
 			}
 			return true
 		})
@@ -363,42 +393,76 @@ func (v *verifier) left() {
 // strays looks for keys in no room.
 func (v *verifier) strays() {
 	for _, first := range []byte{rowMeta, rowScan, rowExpiry, rowWake} {
-		v.rows.Ascend([]byte{first}, []byte{first + 1}, func(k, _ []byte) bool {
+		v.unclaimed(first, "is in no room", func(k []byte) []byte {
 			for _, room := range v.rooms {
 				if bytes.HasPrefix(k[1:], room) {
-					return true
+					return k[:1+len(room)]
 				}
 			}
-			v.fail("row %q is in no room", k)
-			return true
+			return nil
 		})
 	}
 }
 
 // orphans looks for rows that belong to no key and are not garbage.
 func (v *verifier) orphans() {
+	slices.Sort(v.owned)
+	slices.Sort(v.doomed)
+	for i := 1; i < len(v.owned); i++ {
+		if v.owned[i] == v.owned[i-1] {
+			v.fail("two keys have the rows of object %d", v.owned[i])
+		}
+	}
+	among := func(objects []uint64, k []byte) bool {
+		_, ok := slices.BinarySearch(objects, binary.BigEndian.Uint64(k[1:]))
+		return ok
+	}
 	for _, first := range []byte{rowHash, rowField, rowSet, rowZSet, rowStream, rowList, rowChunk} {
-		v.rows.Ascend([]byte{first}, []byte{first + 1}, func(k, _ []byte) bool {
+		v.unclaimed(first, "belongs to no key", func(k []byte) []byte {
 			if len(k) < 9 {
-				v.fail("row %q is too short", k)
-				return true
+				return nil
 			}
-			id := binary.BigEndian.Uint64(k[1:])
-			if _, ok := v.owned[id]; ok || v.doomed[id] {
-				return true
+			if !among(v.owned, k) && !among(v.doomed, k) {
+				if _, ok := v.rows.Get(append([]byte{rowGarbage}, k[1:9]...)); !ok {
+					return nil
+				}
 			}
-			if _, ok := v.rows.Get(appendID(nil, rowGarbage, id)); !ok {
-				v.fail("row %q belongs to no key", k)
-			}
-			return true
+			return k[:9]
 		})
 	}
 	v.rows.Ascend([]byte{rowGarbage}, []byte{rowGarbage + 1}, func(k, _ []byte) bool {
 		if len(k) != 9 {
 			v.fail("row %q names no object", k)
-		} else if owner, ok := v.owned[binary.BigEndian.Uint64(k[1:])]; ok {
-			v.fail("key %q: its rows are marked as garbage", owner)
+		} else if among(v.owned, k) {
+			v.fail("row %q marks the rows of a key as garbage", k)
 		}
 		return true
 	})
+}
+
+// leapAfter is after how many bytes of rows with one owner the rest of them is left out. To begin
+// a walk anew costs more than to pass a few.
+const leapAfter = 64 << 10
+
+// unclaimed reports the rows of a kind for which owner gives nil. For others it gives
+// how all rows of their owner begin.
+func (v *verifier) unclaimed(first byte, wrong string, owner func(k []byte) (prefix []byte)) {
+	for next := []byte{first}; next != nil; {
+		from := next
+		next = nil
+		var good []byte
+		passed := 0
+		v.rows.Ascend(from, []byte{first + 1}, func(k, val []byte) bool {
+			if len(good) == 0 || !bytes.HasPrefix(k, good) {
+				if good, passed = append(good[:0], owner(k)...), 0; len(good) == 0 {
+					v.fail("row %q %s", k, wrong)
+					return true
+				}
+			}
+			if passed += len(k) + len(val); passed > leapAfter {
+				next = storage.EndOf(good)
+			}
+			return next == nil
+		})
+	}
 }

@@ -97,7 +97,6 @@ func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
 		c.waiting <- struct{}{}
 		defer func() { <-c.waiting }()
 	}
-	lacking = joined(lacking)
 	var size int64
 	for _, s := range lacking {
 		c.system.ask(mapped, s)
@@ -115,12 +114,12 @@ func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
 	}
 }
 
-// joined puts spans in order, and makes one of those that touch each other.
-func joined(spans []span) []span {
+// joined puts spans in order, and makes one of those that have at most so many bytes between them.
+func joined(spans []span, between int64) []span {
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	out := spans[:0]
 	for _, s := range spans {
-		if last := len(out) - 1; last >= 0 && s.from <= out[last].to {
+		if last := len(out) - 1; last >= 0 && s.from <= out[last].to+between {
 			out[last].to = max(out[last].to, s.to)
 		} else {
 			out = append(out, s)

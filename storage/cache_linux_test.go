@@ -19,6 +19,7 @@ type strictPager struct {
 	t      *testing.T
 	absent map[int64]bool // by page of the system
 	asked  map[int64]bool
+	asks   int
 }
 
 func systemPages(s span) (pages []int64) {
@@ -33,6 +34,7 @@ func (p *strictPager) has(_ []byte, s span) bool {
 }
 
 func (p *strictPager) ask(_ []byte, s span) {
+	p.asks++
 	for _, page := range systemPages(s) {
 		p.asked[page] = true
 	}
@@ -109,7 +111,7 @@ func (c *coldTable) forget() {
 			pages = append(pages, n.child(i))
 		}
 	}
-	for _, s := range joined(all) {
+	for _, s := range joined(all, 0) {
 		for _, page := range systemPages(s) {
 			c.pager.absent[page] = true
 		}
@@ -355,6 +357,18 @@ func TestTheDiskIsWaitedForOnceForManyPages(t *testing.T) {
 		if waits, bytes := c.costs(tc.do); waits == 0 || waits > tc.waits || bytes > tc.bytes {
 			t.Errorf("%s: %d waits for %d bytes, want at most %d for %d", tc.what, waits, bytes, tc.waits, tc.bytes)
 		}
+	}
+}
+
+// Disks are sold by the requests that they take in a second.
+func TestAWalkAsksForLeavesOfSeveralPagesTogether(t *testing.T) {
+	const n = 4000
+	c := newColdTable(t, evenRows(n, 3500))
+	c.forget()
+	before := c.pager.asks
+	c.walk(t, func(s *Snapshot) { s.Ascend(nil, nil, func(_, _ []byte) bool { return true }) })
+	if asks := c.pager.asks - before; asks > n/10 {
+		t.Errorf("%d requests for %d rows", asks, n)
 	}
 }
 

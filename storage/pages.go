@@ -13,40 +13,45 @@ import (
 // here without bbolt, which trusts what it reads: a page that points behind the end of the
 // file ends the process, one that points at itself never lets go.
 
-// fileReader reads a data file from its beginning to its end, as the last transaction
-// has left it: each page is used once or free, what is in it lies in it, keys are in
-// order, and each row agrees with its sum.
+// fileReader reads all of a data file, as the last transaction has left it: each page is
+// used once or free, what is in it lies in it, keys are in order, and each row agrees with its sum.
 type fileReader struct {
 	file io.ReaderAt
 	last boltMeta
 	used []uint64 // a bit for each page
+	most sweep
 	// found hears what is wrong, row of each row; who has heard enough says false.
 	found func(error) bool
 	row   func(key, value []byte) bool
 	tired bool
 }
 
-// readRows calls row for each row of a data file, and found for all that is wrong with it.
+// readRows calls row for each row of a data file, in no order, and found for all that is wrong with it.
 func readRows(path string, pageSize int, found func(error) bool, row func(key, value []byte) bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	r := &fileReader{file: f, found: found, row: row}
-	if r.last, err = lastBoltMeta(f, pageSize); err != nil {
-		return err
-	}
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	if int64(r.last.pages) > info.Size()/int64(pageSize) {
-		return fmt.Errorf("it has %d bytes, and speaks of %d pages of %d", info.Size(), r.last.pages, pageSize)
+	r := &fileReader{file: f, most: sweep{sweepPages, sweepBytes}, found: found, row: row}
+	return r.all(info.Size(), pageSize)
+}
+
+// all reads a file of so many bytes.
+func (r *fileReader) all(size int64, pageSize int) (err error) {
+	if r.last, err = lastBoltMeta(r.file, pageSize); err != nil {
+		return err
+	}
+	if int64(r.last.pages) > size/int64(pageSize) {
+		return fmt.Errorf("it has %d bytes, and speaks of %d pages of %d", size, r.last.pages, pageSize)
 	}
 	r.used = make([]uint64, r.last.pages/64+1)
 	r.use(0, 2)
-	free, err := r.last.freeSpans(f)
+	free, err := r.last.freeSpans(r.file)
 	if err != nil {
 		r.damaged("%w", err)
 	}
@@ -56,7 +61,7 @@ func readRows(path string, pageSize int, found func(error) bool, row func(key, v
 	if _, err := r.page(r.last.freelist); err != nil {
 		r.damaged("%w", err)
 	}
-	r.tree(r.last.root, nil, nil, r.bucket)
+	r.tree(subtree{page: r.last.root}, r.bucket)
 	r.leftOver()
 	return nil
 }
@@ -86,8 +91,11 @@ func (r *fileReader) leftOver() {
 	}
 }
 
-// page reads a page with all that belongs to it.
-func (r *fileReader) page(id uint64) ([]byte, error) {
+// page reads a page with all that belongs to it, and marks them as used.
+func (r *fileReader) page(id uint64) ([]byte, error) { return r.read(id, r.use) }
+
+// read is page for who says himself whether pages may be used.
+func (r *fileReader) read(id uint64, use func(id, n uint64) bool) ([]byte, error) {
 	if id < 2 || id >= r.last.pages {
 		return nil, fmt.Errorf("page %d is used, of %d", id, r.last.pages)
 	}
@@ -102,7 +110,7 @@ func (r *fileReader) page(id uint64) ([]byte, error) {
 		return nil, fmt.Errorf("page %d says that it is page %d", id, n.Uint64(b))
 	case id+more >= r.last.pages:
 		return nil, fmt.Errorf("page %d goes on for %d pages, of %d", id, more, r.last.pages)
-	case !r.use(id, more+1):
+	case !use(id, more+1):
 		return nil, fmt.Errorf("page %d is used twice, or free", id)
 	case more == 0:
 		return b, nil
@@ -162,35 +170,52 @@ func elements(b []byte) (out []element, leaf bool, err error) {
 	return out, leaf, nil
 }
 
-// tree reads a page and all below. Its keys are at or above from and below to; nil:
-// any.
-func (r *fileReader) tree(id uint64, from, to []byte, leaf func(element)) {
-	if r.tired {
-		return
+// subtree is a page with all below. Its keys are at or above from and below to; nil: any.
+type subtree struct {
+	page     uint64
+	from, to []byte
+}
+
+// below is what the i-th of a branch's elements stands for. The branch's keys are below to.
+func below(branch []element, i int, to []byte) subtree {
+	if i+1 < len(branch) {
+		to = branch[i+1].key
 	}
-	b, err := r.page(id)
+	return subtree{branch[i].page, branch[i].key, to}
+}
+
+// open reads the first page of a subtree. It gives a branch's elements, and those of a leaf to fn.
+func (r *fileReader) open(t subtree, fn func(element)) (branch []element, isLeaf bool) {
+	if r.tired {
+		return nil, false
+	}
+	b, err := r.page(t.page)
 	if err != nil {
 		r.damaged("%w", err)
-		return
+		return nil, false
 	}
 	all, isLeaf, err := elements(b)
 	if err == nil {
-		err = inOrder(all, from, to)
+		err = inOrder(all, t.from, t.to)
 	}
 	if err != nil {
-		r.damaged("page %d: %w", id, err)
-		return
+		r.damaged("page %d: %w", t.page, err)
+		return nil, false
 	}
-	for i, e := range all {
-		if isLeaf {
-			leaf(e)
-			continue
-		}
-		end := to
-		if i+1 < len(all) {
-			end = all[i+1].key
-		}
-		r.tree(e.page, e.key, end, leaf)
+	if !isLeaf {
+		return all, false
+	}
+	for _, e := range all {
+		fn(e)
+	}
+	return nil, true
+}
+
+// tree reads a subtree in the order of its keys.
+func (r *fileReader) tree(t subtree, fn func(element)) {
+	branch, _ := r.open(t, fn)
+	for i := range branch {
+		r.tree(below(branch, i, t.to), fn)
 	}
 }
 
@@ -215,7 +240,7 @@ func (r *fileReader) bucket(e element) {
 		return
 	}
 	if root := binary.NativeEndian.Uint64(e.value); root != 0 {
-		r.tree(root, nil, nil, each)
+		r.sweepTree(root, each)
 		return
 	}
 	err := errors.New("it is cut off")

@@ -42,6 +42,9 @@ const (
 	mostRounds = 32
 	// mostLoaded is how many bytes are read at once for rows that will be wanted later.
 	mostLoaded = 4 << 20
+	// betweenShare is which part of what is read ahead of a walk may lie between two lacking pages, and is
+	// read with them. Between the first pages of leaves that follow each other lies the rest of them.
+	betweenShare = 16
 	// mostNodes is how many a scout enters on one way. In a damaged tree it may have no end.
 	mostNodes = 1024
 )
@@ -103,7 +106,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 		if p.none {
 			return r, false
 		}
-		t.cache.load(t.mapped, s.lacking, p)
+		t.cache.load(t.mapped, joined(s.lacking, e.ahead/betweenShare), p)
 	}
 	return r, true
 }

@@ -244,6 +244,43 @@ func TestWritesGoOnWhileAGroupIsRestored(t *testing.T) {
 	g.converge()
 }
 
+// To copy a large table takes minutes.
+func TestWritesAreAnsweredWhileTheLeaderCopiesTheBackup(t *testing.T) {
+	t.Parallel()
+	copying, goOn := make(chan struct{}), make(chan struct{})
+	begun, release := sync.OnceFunc(func() { close(copying) }), sync.OnceFunc(func() { close(goOn) })
+	g := form(t, 1, func(o *Options) {
+		incoming := filepath.Join(o.Dir, folder.Table, "incoming-*")
+		o.disk = func(path string) folder.Disk { // asked every few megabytes
+			if copies, _ := filepath.Glob(incoming); len(copies) > 0 {
+				begun()
+				<-goOn
+			}
+			return folder.DiskOf(path)
+		}
+	})
+	defer release()
+	m := g.members[0]
+	g.do(m, "SET", "large", strings.Repeat("v", 10<<20))
+	file, _ := backupOf(t, m)
+	restored := make(chan error, 1)
+	go func() {
+		_, err := m.Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
+		restored <- err
+	}()
+	select {
+	case <-copying:
+	case err := <-restored:
+		t.Fatalf("no copy was seen: %v", err)
+	}
+	g.do(m, "SET", "meanwhile", "v")
+	release()
+	must(t, <-restored)
+	if got := get(t, m, "meanwhile"); got != "" {
+		t.Errorf("what came before the replacement is still there: %q", got)
+	}
+}
+
 func TestABadBackupChangesNothing(t *testing.T) {
 	t.Parallel()
 	g := form(t, 1, renewing)

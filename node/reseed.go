@@ -158,14 +158,8 @@ func (n *Node) fetchTable(ctx context.Context, id, addr string) (in *storage.Inc
 	if answer.Error != nil {
 		return nil, from, answer.Error
 	}
-	if in, err = n.db.Receive(); err != nil {
-		return nil, from, err
-	}
-	if _, err = io.CopyN(in, r, answer.Size); err == nil {
-		err = in.Finish(nil)
-	}
-	if err != nil {
-		return nil, from, errors.Join(fmt.Errorf("receiving the state of %s: %w", from, err), in.Discard())
+	if in, err = n.db.ReceiveAll(io.LimitReader(r, answer.Size)); err != nil {
+		return nil, from, fmt.Errorf("receiving the state of %s: %w", from, err)
 	}
 	return in, from, nil
 }

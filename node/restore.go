@@ -12,17 +12,19 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/staging"
+	"github.com/parlorchat/parlor/raftfsm"
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/backup"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // Restoring is done by the leader. The backup becomes a table of its own
-// beside the member's (staging): there it is checked, row by row, and made
+// beside the member's (staging), and is checked there, row by row. A copy of it is made
 // part of this group: what a group is by itself (its members, its certificate
 // authority) stays as it is, and a new epoch begins. Only then is anything
-// changed: raft puts the table in the place of the old one, on this member
-// first and, as a snapshot, on all others.
+// changed: raft puts the copy in the place of the old table, on this member
+// first and, as a snapshot, on all others. Writes wait until a majority has it.
 
 // RestoreOptions say what may be restored.
 type RestoreOptions struct {
@@ -87,15 +89,21 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Rest
 	return out, nil
 }
 
-// replaceBy makes the staged table this group's own and puts it in the place
-// of the group's.
+// replaceBy makes a copy of the staged table this group's own and puts it in the place
+// of the group's. The staged one stays, for another try.
 func (n *Node) replaceBy(s *staging.Table) (epoch string, err error) {
+	copied, err := s.CopyTo(n.db)
+	if err != nil {
+		return "", fmt.Errorf("copying the backup: %w", err)
+	}
 	n.changing.Lock()
 	defer n.changing.Unlock()
-	if epoch, err = n.naturalize(s); err != nil {
-		return "", err
+	if epoch, err = n.naturalize(s, copied); err != nil {
+		return "", errors.Join(fmt.Errorf("preparing the backup: %w", err), copied.Discard())
 	}
-	return epoch, n.replaceState(s)
+	table := raftfsm.NewReady(copied)
+	defer table.Close()
+	return epoch, n.replaceState(table)
 }
 
 // leadershipMoved says whether something failed because another member leads or
@@ -191,20 +199,16 @@ func (n *Node) checkBackupLevel(level int) error {
 	return nil
 }
 
-// naturalize makes the staged table this group's own, with an epoch of its own.
-func (n *Node) naturalize(s *staging.Table) (epoch string, err error) {
+// naturalize makes a copy of the staged table this group's own, with an epoch of its own.
+func (n *Node) naturalize(s *staging.Table, copied *storage.Incoming) (epoch string, err error) {
 	epoch = randomText(8)
-	err = s.Edit(n.readClock(), func(tx *keyspace.Tx) error {
+	return epoch, s.Edit(copied, n.readClock(), func(tx *keyspace.Tx) error {
 		err := n.look(func(own *keyspace.Tx) error { return bringGroup(own, tx) })
 		if err != nil || n.opt.Renew == nil {
 			return err
 		}
 		return n.opt.Renew(tx, epoch)
 	})
-	if err != nil {
-		return "", fmt.Errorf("preparing the backup: %w", err)
-	}
-	return epoch, s.Write()
 }
 
 // bringGroup replaces what a group is by itself in one table by what it is in
@@ -259,21 +263,15 @@ func copyKey(from, to *keyspace.Tx, key []byte) error {
 	return nil
 }
 
-// replaceState has raft put the staged table in the place of the group's.
-func (n *Node) replaceState(s *staging.Table) error {
-	stream, err := s.DB.OpenStream()
-	if err != nil {
-		return fmt.Errorf("reading the prepared backup: %w", err)
-	}
-	defer stream.Close()
-	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: stream.Meta().Index, Term: stream.Meta().Term, Size: stream.Size()}
+// replaceState has raft put a table in the place of the group's.
+func (n *Node) replaceState(table *raftfsm.Ready) error {
 	// Whoever works as the leader stops, and begins anew with what is there
 	// then. The entry with which the leader takes office also lets readers
 	// know how far the new state reaches.
 	term := n.raft.CurrentTerm()
-	n.log.Info("replacing the group's state by a backup", "bytes", meta.Size)
+	n.log.Info("replacing the group's state by a backup", "bytes", table.Meta.Size)
 	n.lead.end()
-	err = n.awaitCall(func() error { return n.raft.Restore(meta, stream, 0) })
+	err := n.awaitCall(func() error { return n.raft.Restore(&table.Meta, table, 0) })
 	if n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
 		n.takeOffice(term)
 	}

@@ -298,16 +298,5 @@ func (f *FSM) incoming(r io.ReadCloser) (*storage.Incoming, error) {
 	if s, ok := inner.(*received); ok {
 		return s.in, nil
 	}
-	in, err := f.cfg.DB.Receive()
-	if err != nil {
-		return nil, err
-	}
-	_, err = io.Copy(in, r)
-	if err == nil {
-		err = in.Finish(nil)
-	}
-	if err != nil {
-		return nil, errors.Join(err, in.Discard())
-	}
-	return in, nil
+	return f.cfg.DB.ReceiveAll(r)
 }

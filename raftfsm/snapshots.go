@@ -178,6 +178,7 @@ type sink struct {
 	store   *SnapshotStore
 	meta    raft.SnapshotMeta
 	in      *storage.Incoming   // from the first Write on
+	checked bool                // in was finished before it came: Ready
 	written *storage.Checkpoint // by Persist
 	ended   bool
 	over    func() // nothing comes any more, or it never did
@@ -237,8 +238,7 @@ func (k *sink) Close() error {
 	k.ended = true
 	switch {
 	case k.in != nil:
-		m := k.position()
-		if err := k.in.Finish(&m); err != nil {
+		if err := k.finish(); err != nil {
 			k.over()
 			return errors.Join(k.store.refuse(err), k.in.Discard())
 		}
@@ -254,6 +254,14 @@ func (k *sink) Close() error {
 		return storage.ErrStale
 	}
 	return nil
+}
+
+func (k *sink) finish() error {
+	m := k.position()
+	if k.checked {
+		return k.in.Refile(m)
+	}
+	return k.in.Finish(&m)
 }
 
 // Cancel implements raft.SnapshotSink.

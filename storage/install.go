@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -40,6 +41,22 @@ func (db *DB) Receive() (*Incoming, error) {
 		return nil, fmt.Errorf("receiving snapshot: %w", err)
 	}
 	return &Incoming{db: db, f: NewSparseFile(f), sum: sha256.New()}, nil
+}
+
+// ReceiveAll receives a whole Stream and finishes it as what it is filed under. The caller
+// must Install or Discard it.
+func (db *DB) ReceiveAll(r io.Reader) (*Incoming, error) {
+	in, err := db.Receive()
+	if err != nil {
+		return nil, err
+	}
+	if _, err = io.Copy(in, r); err == nil {
+		err = in.Finish(nil)
+	}
+	if err != nil {
+		return nil, errors.Join(err, in.Discard())
+	}
+	return in, nil
 }
 
 // Write implements io.Writer. It holds back the last bytes, which may be the
@@ -103,12 +120,63 @@ func (in *Incoming) Finish(m *Meta) error {
 		return fmt.Errorf("received snapshot: %w", err)
 	}
 	in.closed = true
-	if err := in.refile(m); err != nil {
+	err := in.change(in.check, func(tx *bbolt.Tx) error {
+		if in.adopted {
+			if err := tx.Bucket(bucketMeta).Put(metaCluster, []byte(in.db.opt.ClusterID)); err != nil {
+				return err
+			}
+		}
+		in.fileUnder(m)
+		return reincarnate(tx)
+	})
+	if err != nil {
 		return fmt.Errorf("received snapshot: %w", err)
 	}
 	in.db.crash("install-checked")
 	in.verified = true
 	return nil
+}
+
+// Refile files a snapshot that Finish found good under something else.
+func (in *Incoming) Refile(m Meta) error {
+	return in.revise(func(*bbolt.Tx) error {
+		in.fileUnder(&m)
+		return nil
+	})
+}
+
+// Amend adds to a snapshot that Finish found good what was written to its table since: c must
+// be of the table that has sent it, and no checkpoint between the two. It is for few rows.
+func (in *Incoming) Amend(c *Checkpoint) error {
+	return in.revise(func(tx *bbolt.Tx) (err error) {
+		into := newRowWriter(tx, newPageCache(nil, nil), nil)
+		c.rows.each(func(r row) bool {
+			err = into.put(r.key, r.value)
+			return err == nil
+		})
+		in.state, in.meta.Index = c.state, max(in.meta.Index, c.state.Index)
+		return err
+	})
+}
+
+// revise changes a snapshot that Finish found good. After a failure it is no good.
+func (in *Incoming) revise(fn func(tx *bbolt.Tx) error) error {
+	if !in.verified || in.f == nil {
+		return errors.New("changing a received snapshot: it is not verified, or was installed before")
+	}
+	if err := in.change(func(*base) error { return nil }, fn); err != nil {
+		in.verified = false
+		return fmt.Errorf("changing a received snapshot: %w", err)
+	}
+	return nil
+}
+
+// fileUnder says what the snapshot is to be filed under; nil: what it was.
+func (in *Incoming) fileUnder(m *Meta) {
+	if m != nil {
+		in.meta, in.state.Index, in.state.Term = *m, m.Index, m.Term
+	}
+	in.meta.Logged = false
 }
 
 func (in *Incoming) checkTrailer() error {
@@ -127,8 +195,9 @@ func (in *Incoming) checkTrailer() error {
 	return nil
 }
 
-// refile checks the structure of the received file and changes its meta.
-func (in *Incoming) refile(m *Meta) (err error) {
+// change has the received file looked at, and then changed in one transaction, which ends with
+// writing in.state and in.meta: those of the file, unless fn has made them others.
+func (in *Incoming) change(look func(*base) error, fn func(tx *bbolt.Tx) error) (err error) {
 	defer turnFault(&err)()
 	f, err := openFile(in.f.Name(), 0)
 	if err != nil {
@@ -142,37 +211,26 @@ func (in *Incoming) refile(m *Meta) (err error) {
 	if err != nil {
 		return err
 	}
-	err = in.check(b)
-	state, meta := b.state, b.meta
-	if err == nil && b.writing != 0 {
-		err = fmt.Errorf("it holds part of checkpoint %d", b.writing)
-	}
+	err = look(b)
+	in.state, in.meta = b.state, b.meta
 	b.release()
 	if err != nil {
 		return err
 	}
-	if m != nil {
-		meta = *m
-		state.Index, state.Term = m.Index, m.Term
-	}
-	meta.Logged = false
-	in.state, in.meta = state, meta
 	return f.bolt.Update(func(tx *bbolt.Tx) error {
-		if in.adopted {
-			if err := tx.Bucket(bucketMeta).Put(metaCluster, []byte(in.db.opt.ClusterID)); err != nil {
-				return err
-			}
-		}
-		if err := reincarnate(tx); err != nil {
+		if err := fn(tx); err != nil {
 			return err
 		}
-		return putMeta(tx, state, meta)
+		return putMeta(tx, in.state, in.meta)
 	})
 }
 
 func (in *Incoming) check(b *base) error {
 	if have, want := b.cluster(), in.db.opt.ClusterID; want != "" && have != want && !in.adopted {
 		return fmt.Errorf("it belongs to group %q, not to %q", have, want)
+	}
+	if b.writing != 0 {
+		return fmt.Errorf("it holds part of checkpoint %d", b.writing)
 	}
 	var first error
 	found := func(err error) bool { first = fmt.Errorf("%w: %w", ErrDamaged, err); return false }

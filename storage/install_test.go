@@ -84,6 +84,37 @@ func source(t testing.TB, group string) *DB {
 	return db
 }
 
+func TestASnapshotIsAmendedByWhatItsTableHasWrittenSince(t *testing.T) {
+	from, to := source(t, "g"), tempDB(t, Options{ClusterID: "g"})
+	for try := range uint64(2) { // the second copy lacks the first one's changes as well
+		in, err := to.ReceiveAll(bytes.NewReader(sendAll(t, from)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := from.Begin()
+		b.Set([]byte{'n', byte(try)}, []byte("new"))
+		b.Delete([]byte("key" + strings.Repeat("x", int(try)) + string(rune('a'+try))))
+		b.Commit(State{Index: 51 + try, Term: 2, Hash: Hash{Lo: try}})
+		c, err := from.Freeze()
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(in.Amend(c), in.Refile(Meta{Index: 100 + try, Term: 3}), to.Install(in))
+		if c.Release(); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := dbContents(t, to), dbContents(t, from); !maps.Equal(got, want) {
+			t.Errorf("copy %d has other rows: %d, want %d", try, len(got), len(want))
+		}
+		if st := to.State(); st.Index != 100+try || st.Term != 3 || st.Hash != from.State().Hash {
+			t.Errorf("copy %d has the state of entry %d in term %d, %v", try, st.Index, st.Term, st.Hash)
+		}
+		if in.Amend(c) == nil {
+			t.Error("the table that is in use can be amended")
+		}
+	}
+}
+
 // The snapshot is the checkpoint, whatever is written while it is sent.
 func TestStreamIsOfOneInstant(t *testing.T) {
 	from, to := source(t, "g"), tempDB(t, Options{ClusterID: "g"})

@@ -86,8 +86,20 @@ func (s *Table) Check() error {
 	return nil
 }
 
-// Edit changes rows of the staged table as one log entry would.
-func (s *Table) Edit(clock int64, fn func(tx *keyspace.Tx) error) error {
+// CopyTo gives a member's table a copy of the backup, checked and not installed. The caller must
+// install or discard it.
+func (s *Table) CopyTo(db *storage.DB) (*storage.Incoming, error) {
+	stream, err := s.DB.OpenStream()
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	return db.ReceiveAll(stream)
+}
+
+// Edit changes rows of a copy as one log entry would. What was done to earlier copies is
+// done to it too, and fn sees that.
+func (s *Table) Edit(copied *storage.Incoming, clock int64, fn func(tx *keyspace.Tx) error) error {
 	st := s.DB.State()
 	st.Index++
 	st.Clock = max(st.Clock, clock)
@@ -97,22 +109,12 @@ func (s *Table) Edit(clock int64, fn func(tx *keyspace.Tx) error) error {
 		return err
 	}
 	batch.Commit(st)
-	return nil
-}
-
-// Write puts what was edited on disk.
-func (s *Table) Write() error {
-	_, m := s.DB.Checkpointed()
-	c, err := s.DB.Freeze()
+	changes, err := s.DB.Freeze() // never written: all copies are of the same file
 	if err != nil {
-		return fmt.Errorf("preparing the backup: %w", err)
+		return err
 	}
-	defer c.Release()
-	m.Index = max(m.Index, c.State().Index)
-	if err := c.Write(m); err != nil {
-		return fmt.Errorf("preparing the backup: %w", err)
-	}
-	return nil
+	defer changes.Release()
+	return copied.Amend(changes)
 }
 
 // Remove takes the staging folder away.

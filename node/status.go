@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/transport"
 	"github.com/parlorchat/parlor/storage/command"
 )
 
@@ -40,6 +41,8 @@ type Status struct {
 	// Quarantine says why this member serves nobody: its state differs from
 	// the group's.
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
+	// Arriving is how much this member has of the table that it is being sent. A new one knows no members until then.
+	Arriving *Arrival `json:"snapshot_arriving,omitempty"`
 	// Alarms are of members that have too little room: while there is one,
 	// the group takes only what makes room.
 	Alarms []Alarm `json:"alarms,omitempty"`
@@ -77,9 +80,14 @@ type Member struct {
 	// Refused is why it could not take the table that it was sent, since it lacks more
 	// than the logs of the others reach back; "" if it lacks no more than that.
 	Refused string `json:"snapshot_refused,omitempty"`
+	// Arriving is how much it has of the table that it is being sent; nil: it is sent none.
+	Arriving *Arrival `json:"snapshot_arriving,omitempty"`
 
 	levels command.LevelRange // that its program supports
 }
+
+// Arrival is how far a table has come, in bytes.
+type Arrival = transport.Arrival
 
 // memberState is what a member answers about itself.
 type memberState struct {
@@ -95,6 +103,7 @@ type memberState struct {
 	FsyncP99    float64     `json:"fsync_p99_seconds"`
 	TableBytes  uint64      `json:"table_bytes,omitempty"`
 	Refused     string      `json:"snapshot_refused,omitempty"`
+	Arriving    *Arrival    `json:"snapshot_arriving,omitempty"`
 	Wall        int64       `json:"wall,omitempty"` // its machine's clock, ms since 1970
 	// Version and Levels are of the program that it runs.
 	Version string             `json:"version,omitempty"`
@@ -114,7 +123,7 @@ func (n *Node) state() memberState {
 	}
 	table := n.db.Stats()
 	return memberState{
-		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused,
+		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(),
 		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine,
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot,
@@ -149,7 +158,7 @@ func (n *Node) Local() Status {
 		Clock: n.readClock(), Disk: n.opt.disk(n.opt.Dir), DataBytes: n.db.Stats().FileBytes,
 		OverlayBytes: n.db.OverlayBytes(), Checkpoint: checkpoint.Index,
 	}
-	s.Quarantine, s.Alarms = n.Quarantined(), n.Alarms()
+	s.Quarantine, s.Arriving, s.Alarms = n.Quarantined(), me.Arriving, n.Alarms()
 	s.Ready = s.Leader != "" && s.Applied > 0 && s.Quarantine == nil
 	for _, srv := range n.servers() {
 		m := Member{ID: string(srv.ID), Cluster: string(srv.Address), Voter: srv.Suffrage == raft.Voter, Leader: string(srv.ID) == s.Leader}
@@ -172,7 +181,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	n.compareMembers(ctx, s.Members)
 	reachable := 0
 	for _, m := range s.Members {
-		if m.Voter && m.Reachable && m.Refused == "" {
+		if m.Voter && m.Reachable && m.Refused == "" && m.Arriving == nil {
 			reachable++
 		}
 	}
@@ -210,7 +219,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 				m.Version, m.levels = cmp.Or(st.Version, m.Version), st.Levels
 				m.Term, m.Last, m.Commit = st.Term, st.LastIndex, st.Commit
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
-				m.TableBytes, m.Refused = st.TableBytes, st.Refused
+				m.TableBytes, m.Refused, m.Arriving = st.TableBytes, st.Refused, st.Arriving
 			}
 		})
 	}

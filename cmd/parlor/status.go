@@ -65,6 +65,10 @@ with --stale it is 0. On a node that was removed from the group it is 1.`,
 }
 
 func printStatus(out io.Writer, s node.Status) error {
+	if len(s.Members) == 0 && s.Arriving != nil {
+		_, err := fmt.Fprintf(out, "group %s: this node %s\n", s.ClusterID, arrivalText(s.Arriving))
+		return err
+	}
 	if len(s.Members) == 0 {
 		_, err := fmt.Fprintf(out, "group %s has not taken this node in yet\nIf that lasts: parlor doctor tells whether the others answer, the node's log why they refuse it.\n", s.ClusterID)
 		return err
@@ -127,6 +131,9 @@ func printTroubles(out io.Writer, s node.Status) {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s lacks more than the logs reach back, so it is sent the whole table, and cannot take it: %s\n  the table takes %s beside its own, and its disk has %s left; it is tried again by itself\n",
 				m.ID, m.Name, m.Refused, folder.SizeText(int64(table)), folder.SizeText(int64(m.Disk.Free)))
 		}
+		if m.Arriving != nil {
+			_, _ = fmt.Fprintf(out, "\n%.8s %s %s; until it is done it cannot stand in for another node\n", m.ID, m.Name, arrivalText(m.Arriving))
+		}
 		if m.Quarantine != "" {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is in quarantine and serves nobody: run parlor cluster reseed on it\n  %s\n", m.ID, m.Name, m.Quarantine)
 		}
@@ -140,6 +147,13 @@ func printTroubles(out io.Writer, s node.Status) {
 	for _, a := range s.Alarms {
 		_, _ = fmt.Fprintf(out, "\n%.8s is short of room since %s: %s\n  remove data (DEL, FLUSHDB, XTRIM, VISITOR.REMOVE …) or files from that disk, or make it larger; docs/operations.md\n", a.Member, a.Since.UTC().Format(time.RFC3339), a.Reason)
 	}
+}
+
+func arrivalText(a *node.Arrival) string {
+	if a.Bytes >= a.Of {
+		return "has been sent the whole table, and checks it"
+	}
+	return fmt.Sprintf("is sent the whole table, and has %d%% of %s", 100*a.Bytes/max(a.Of, 1), folder.SizeText(a.Of))
 }
 
 func memberID(m node.Member, s node.Status) string {

@@ -32,3 +32,18 @@ func TestStatusOfANodeThatIsNotTakenIn(t *testing.T) {
 		t.Errorf("status prints:\n%s", got)
 	}
 }
+
+// With a large table that takes minutes, in which nothing else changes.
+func TestStatusTellsHowFarATableHasCome(t *testing.T) {
+	quarter, all := &node.Arrival{Bytes: 1 << 30, Of: 4 << 30}, &node.Arrival{Bytes: 4 << 30, Of: 4 << 30}
+	for want, s := range map[string]node.Status{
+		"this node is sent the whole table, and has 25% of 4":   {Arriving: quarter},
+		"n2 two is sent the whole table, and has 25% of 4":      {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: quarter}}},
+		"n2 two has been sent the whole table, and checks it; ": {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: all}}},
+	} {
+		var out strings.Builder
+		if err := printStatus(&out, s); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("status prints (%v):\n%s\nwant %q", err, &out, want)
+		}
+	}
+}

@@ -73,24 +73,3 @@ func (t *Transport) holdsBack(c *conflict, args *raft.InstallSnapshotRequest) bo
 	c.overtaken = true
 	return true
 }
-
-// watchInstall gives a request for raft whose outcome the member is told, if it is a snapshot.
-func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
-	args, ok := rpc.Command.(*raft.InstallSnapshotRequest)
-	if !ok {
-		return rpc
-	}
-	sender, answered := rpc.RespChan, make(chan raft.RPCResponse, 1)
-	go func() {
-		select {
-		case answer := <-answered:
-			if resp, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && resp.Success {
-				t.member.Installed(args.LastLogIndex, args.LastLogTerm)
-			}
-			sender <- answer
-		case <-t.ended:
-		}
-	}()
-	rpc.RespChan = answered
-	return rpc
-}

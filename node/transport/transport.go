@@ -33,6 +33,7 @@ type Transport struct {
 
 	receiving sync.Once
 	received  chan raft.RPC // capacity 1: news and their request wake raft once
+	arriving  atomic.Pointer[arriving]
 
 	made         time.Time
 	heard        atomic.Int64 // when a leader last was, as a time.Duration since made

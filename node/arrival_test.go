@@ -1,0 +1,68 @@
+package node
+
+import (
+	"io"
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/transport"
+)
+
+// halfway is a wire on which a snapshot stops in the middle until the test lets it go on.
+type halfway struct {
+	transport.Wire
+	goOn <-chan struct{}
+}
+
+func (w halfway) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	return w.Wire.InstallSnapshot(id, target, args, resp, io.MultiReader(io.LimitReader(data, args.Size/2), w, data))
+}
+
+func (w halfway) Read([]byte) (int, error) {
+	<-w.goOn
+	return 0, io.EOF
+}
+
+func TestAMemberThatIsSentTheTableCountsForNoMajority(t *testing.T) {
+	t.Parallel()
+	goOn := make(chan struct{})
+	g := form(t, 3, func(o *Options) {
+		shortLog(o)
+		o.wire = func(w transport.Wire) transport.Wire { return halfway{w, goOn} }
+	})
+	release := sync.OnceFunc(func() { close(goOn) })
+	t.Cleanup(release)
+	g.converge()
+	f := g.follower()
+	had, dir := g.members[f].Applied(), g.members[f].opt.Dir
+	others := g.others(g.members[f])
+	g.kill(f)
+	for _, m := range others {
+		s := &sending{group: g, leader: m}
+		g.wait("the log to be cut", func() bool { return s.writeOn() > had+10 })
+	}
+	g.restart(f, dir)
+
+	var s Status
+	g.wait("the others to tell of the table", func() bool {
+		s = others[0].Status(t.Context())
+		for _, m := range s.Members {
+			if m.ID == g.members[f].NodeID() && m.Arriving != nil {
+				return m.Arriving.Bytes < m.Arriving.Of
+			}
+		}
+		return false
+	})
+	if s.FailureTolerance != 0 {
+		t.Errorf("%d may fail, it says", s.FailureTolerance)
+	}
+	for _, m := range others {
+		wantCode(t, others[0].Remove(t.Context(), m.NodeID(), true), fault.Quorum)
+	}
+
+	release()
+	g.converge()
+	g.wait("one member to be dispensable", func() bool { return others[0].Status(t.Context()).FailureTolerance == 1 })
+}

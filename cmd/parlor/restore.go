@@ -102,6 +102,9 @@ join token  %s      (for an hour; make more with parlor token create)
 
 func when(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
+// longRestore is from how many bytes on the operator is told what he waits for.
+const longRestore = 512 << 20
+
 // restoreRunning puts a running group back to a backup.
 func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 	manifest, err := checkBackupFile(f.file)
@@ -122,8 +125,14 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 			"the state of group %s, now at index %d, would become that of %s, taken at %s at index %d, on all %d nodes; nothing was changed: add --yes to do it",
 			status.ClusterID, status.Applied, f.file, when(manifest.CreatedAt), manifest.Index, len(status.Members))}}
 	}
+	tell := func(step string) {
+		if manifest.Size >= longRestore {
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), step)
+		}
+	}
 	saved := ""
 	if !f.withoutBackup {
+		tell("taking a backup of what there is now")
 		if saved, err = saveFirst(cmd, dir, f.save); err != nil {
 			return fmt.Errorf("taking a backup of what there is now (nothing was changed): %w", err)
 		}
@@ -133,6 +142,7 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 		return fmt.Errorf("opening the backup: %w", err)
 	}
 	defer func() { _ = file.Close() }()
+	tell("the node checks every row while the group goes on; then writes wait until a majority has the table. This takes minutes, and parlor status shows the last part")
 	restored, err := admin.Restore(cmd.Context(), file, node.RestoreOptions{Foreign: f.foreign})
 	if err != nil {
 		return err

@@ -83,6 +83,7 @@ func hugeSize(i int) int { return hugeValue/4 + i*7919%(3*hugeValue/2) }
 type huge struct {
 	m      *member
 	values int
+	whole  bool         // none is ever removed
 	busy   atomic.Int64 // times that a write was refused because checkpoints did not keep up, or timed out
 }
 
@@ -265,7 +266,7 @@ func tellTimes(t *testing.T, doing string, d time.Duration, took map[string][]ti
 }
 
 // stays says which values shrink leaves.
-func (h *huge) stays(i int) bool { return i%5 < 2 }
+func (h *huge) stays(i int) bool { return h.whole || i%5 < 2 }
 
 func (h *huge) shrink(t *testing.T) {
 	t.Helper()

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -174,6 +175,15 @@ func (g *localGroup) takeOut(t *testing.T, leader, m *member) {
 func (g *localGroup) bringIn(t *testing.T, leader, m *member) {
 	t.Helper()
 	m.dataDir += "-new"
+	g.letJoin(t, leader, m)
+	if err := errors.Join(m.waitReady(t.Context()), g.waitVotes(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// letJoin has a node join and starts it.
+func (g *localGroup) letJoin(t *testing.T, leader, m *member) {
+	t.Helper()
 	out, err := parlor(t.Context(), "token", "create", "--data-dir", leader.dataDir, "--json")
 	if err != nil {
 		t.Fatal(err)
@@ -184,8 +194,7 @@ func (g *localGroup) bringIn(t *testing.T, leader, m *member) {
 	}
 	g.mustParlor(t, m, "join", "--server", leader.cluster, "--token", token,
 		"--cluster", m.cluster, "--http", m.http, "--resp", m.resp)
-	g.mustStart(t, m)
-	if err := g.waitVotes(t.Context()); err != nil {
+	if err := g.startMember(m); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,8 +4,8 @@
 // raft's own transport does the encoding. Around it is what raft 1.7.3 does not do, or
 // not well: entries go out while this member's disk still writes them (ahead.go),
 // followers hear at once what is committed (commits.go), but no faster than they can carry it out
-// (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go)
-// and slow lines (renewed.go), a leader knows until when it has led for sure (standing.go), a follower that has
+// (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go),
+// slow lines (renewed.go) and long ones (longer.go), a leader knows until when it has led for sure (standing.go), a follower that has
 // the table from which the log begins needs no other (origin.go), and one that has nothing in common with the leader is brought back (astray.go).
 package transport
 
@@ -59,6 +59,8 @@ type Member struct {
 	Overtake func(term, end uint64) bool
 	// Installed is told of a snapshot that raft has taken over, before the sender is.
 	Installed func(index, term uint64)
+	// Following gives entries of the member's log that come right after some which are about to be sent, and may go with them.
+	Following func(sent []*raft.Log) []*raft.Log
 	// Takes is the last entry that the member's state machine may be given now, while it follows. It is
 	// called for each append, by one goroutine.
 	Takes func() uint64
@@ -158,7 +160,7 @@ func (t *Transport) append(id raft.ServerID, f *follower, args *raft.AppendEntri
 		*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, LastLog: last, Success: true}
 		return nil
 	}
-	taken, err := t.exchange(id, f, args, resp)
+	taken, err := t.exchange(id, f, t.longer(id, f, args), resp)
 	t.release(id, f, taken, last)
 	return err
 }
@@ -242,8 +244,8 @@ func (t *Transport) Acked(id raft.ServerID, term uint64) uint64 {
 	return 0
 }
 
-// Needs says from which entry on each follower needs this leader's log: its own last
-// one, or that of the snapshot that it is sent; 0: not known. Those who are away are
+// Needs says from which entry on each follower needs this leader's log: the last one
+// that raft knows it to have, or that of the snapshot that it is sent; 0: not known. Those who are away are
 // left out, and all if this member does not lead.
 func (t *Transport) Needs() map[raft.ServerID]uint64 {
 	peers := t.led()
@@ -252,7 +254,7 @@ func (t *Transport) Needs() map[raft.ServerID]uint64 {
 	needs := map[raft.ServerID]uint64{}
 	for id, f := range peers {
 		if !f.away {
-			needs[id] = max(f.matched.index, f.snapshot.index)
+			needs[id] = max(min(f.matched.index, f.claimed), f.snapshot.index)
 		}
 	}
 	return needs

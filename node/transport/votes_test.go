@@ -35,5 +35,8 @@ func TestAMemberThatIsAskedToLeadAnswersSoonOrNotAtAll(t *testing.T) {
 
 // willing is a member that may stand for election, and knows the others.
 func willing() Member {
-	return Member{Serves: func() error { return nil }, Meet: func(raft.ServerID) error { return nil }}
+	return Member{
+		Serves: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
+		Following: func([]*raft.Log) []*raft.Log { return nil },
+	}
 }

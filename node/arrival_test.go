@@ -4,6 +4,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
@@ -65,4 +66,47 @@ func TestAMemberThatIsSentTheTableCountsForNoMajority(t *testing.T) {
 	release()
 	g.converge()
 	g.wait("one member to be dispensable", func() bool { return others[0].Status(t.Context()).FailureTolerance == 1 })
+}
+
+func TestTheTableOfADeposedLeaderHoldsNobodyUp(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, nil)
+	leader := g.members[g.leader()]
+	deposed := g.others(leader)[0]
+	table, sending := io.Pipe()
+	defer sending.Close()
+	const begun, piece, pieces = 16 << 20, 256 << 10, 128 // begun is more than the line holds: somebody reads it
+	var resp raft.InstallSnapshotResponse
+	answered := make(chan error, 1)
+	go func() {
+		args := raft.InstallSnapshotRequest{
+			RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(deposed.NodeID())},
+			SnapshotVersion: raft.SnapshotVersionMax, Term: 1, LastLogIndex: 1, LastLogTerm: 1, Size: begun + pieces*piece,
+		}
+		answered <- deposed.trans.Wire.InstallSnapshot(raft.ServerID(leader.NodeID()), "", &args, &resp, table)
+	}()
+	_, err := sending.Write(make([]byte, begun))
+	must(t, err)
+	hurry := make(chan struct{})
+	go func() { // for longer than a write waits
+		for range pieces {
+			select {
+			case <-time.After(200 * time.Millisecond):
+			case <-hurry:
+			case <-t.Context().Done():
+			}
+			_, _ = sending.Write(make([]byte, piece)) // the sender tells if that fails
+		}
+		_ = sending.Close()
+	}()
+
+	g.do(leader, "SET", "meanwhile", "v")
+	if a := leader.trans.Arriving(); a != nil {
+		t.Errorf("the leader says that he is sent a table: %+v", a)
+	}
+	close(hurry)
+	must(t, <-answered)
+	if resp.Success || resp.Term <= 1 {
+		t.Errorf("the sender is told %+v", resp)
+	}
 }

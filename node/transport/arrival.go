@@ -13,18 +13,30 @@ type Arrival struct {
 	Of    int64 `json:"of"`
 }
 
-// arriving is a snapshot that raft reads.
+// arriving is a snapshot as raft reads it.
 type arriving struct {
-	io.Reader
+	from io.Reader
 	size int64
 	read atomic.Int64
+	told *atomic.Pointer[arriving] // points to it from the first Read on
 }
 
 // Read implements io.Reader.
 func (a *arriving) Read(p []byte) (int, error) {
-	n, err := a.Reader.Read(p)
+	a.told.Store(a)
+	n, err := a.from.Read(p)
 	a.read.Add(int64(n))
 	return n, err
+}
+
+// WriteTo implements io.WriterTo. raft copies what it has refused to io.Discard, and does nothing else
+// meanwhile. A leader who hung while he sent a table begins again when he is back, before he hears of his
+// successor: that would stop the group for as long as a table takes. So it is left to watchInstall.
+func (a *arriving) WriteTo(w io.Writer) (int64, error) {
+	if w == io.Discard {
+		return 0, nil
+	}
+	return io.Copy(w, struct{ io.Reader }{a})
 }
 
 // Arriving tells of the snapshot that raft is at, nil if it is at none. It does nothing else
@@ -42,8 +54,7 @@ func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
 	if !ok {
 		return rpc
 	}
-	snapshot := &arriving{Reader: rpc.Reader, size: args.Size}
-	t.arriving.Store(snapshot)
+	snapshot := &arriving{from: rpc.Reader, size: args.Size, told: &t.arriving}
 	sender, answered := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	go func() {
 		select {
@@ -52,6 +63,8 @@ func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
 			if resp, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && resp.Success {
 				t.member.Installed(args.LastLogIndex, args.LastLogTerm)
 			}
+			// What is left would be taken for the next request. If the connection has failed, so will the answer.
+			_, _ = io.Copy(io.Discard, snapshot.from)
 			sender <- answer
 		case <-t.ended:
 		}

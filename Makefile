@@ -67,7 +67,7 @@ large: ## what a node with KEYS=10000000 keys costs beside one with 10 000, its 
 huge: ## a node with GB=20 of values: its memory, reads and writes at random, restart, compaction (Linux, 4 × GB of disk)
 	PARLOR_HUGE=$(or $(GB),20) go test ./cmd/parlor -run 'TestHugeFigures$$' -count=1 -timeout 3h -v
 
-huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join, one is reseeded, a backup is restored (Linux, 9 × GB of disk)
+huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join, one is reseeded, a backup is restored (Linux, 12 × GB of disk)
 	PARLOR_HUGE_GROUP=$(or $(GB),4) go test ./cmd/parlor -run 'TestHugeGroup$$' -count=1 -timeout 3h -v
 
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)

@@ -47,6 +47,10 @@ type Config struct {
 	// MaxCommand is how many bytes the arguments of a command may have
 	// together. Default 64 MiB.
 	MaxCommand int
+	// LongBytes is how many bytes of commands of 64 KiB or more may be coming
+	// in or be carried out at a time; more are not read until there is room.
+	// It should be less than the Store lets wait. Default 64 MiB.
+	LongBytes int
 	// OutputLimit is how many bytes of replies may wait for a client before
 	// no more of its commands are read. Default 64 MiB.
 	OutputLimit int
@@ -125,6 +129,7 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.MaxBulk, 16<<20)
 	setDefault(&c.MaxInline, 64<<10)
 	setDefault(&c.MaxCommand, 64<<20)
+	setDefault(&c.LongBytes, 64<<20)
 	setDefault(&c.OutputLimit, 64<<20)
 	setDefault(&c.PubsubLimit, 32<<20)
 	setDefault(&c.PubsubSoftLimit, 8<<20)

@@ -333,6 +333,7 @@ func startLogged(t testing.TB, config Config, store Store, log *slog.Logger) *Se
 		if n := srv.backlog.bytes.Load(); n != 0 {
 			t.Errorf("%d bytes are counted as waiting after Close", n)
 		}
+		wantEmpty(t, srv.gate)
 	})
 	return srv
 }

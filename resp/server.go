@@ -30,6 +30,7 @@ type Server struct {
 	latency  latency
 	failures failures
 	backlog  *backlog
+	gate     *gate
 	rates    rates
 	memory   memoryPeak
 	paused   pause
@@ -105,6 +106,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
+	s.gate = newGate(config.LongBytes, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.memory.atStart = readMemory().heap
@@ -259,7 +261,7 @@ func (s *Server) admit(conn net.Conn) *guardConn {
 	s.stats.Accepted.Add(1)
 	s.stats.Clients.Add(1)
 	s.live.keep(conn)
-	g := newGuardConn(conn, &s.config, s.live, &s.stats, s.backlog)
+	g := newGuardConn(conn, &s.config, s.live, &s.stats, s.backlog, s.gate)
 	s.conns.Go(func() {
 		defer s.stats.Clients.Add(-1)
 		g.serveOutbox()
@@ -297,6 +299,7 @@ func (s *Server) goodbye(conn redcon.Conn, _ error) {
 // forget ends what is left of a connection.
 func (s *Server) forget(c *session) {
 	defer s.conns.Done()
+	c.guard.leaveGate()
 	c.stopListening()
 	c.stopTracking()
 	s.monitors.leave(c)

@@ -84,10 +84,7 @@ func (s *settings) hardLimit(c clientClass) int {
 
 // keep sets how a connection finds out that its client is gone.
 func (s *settings) keep(conn net.Conn) {
-	if c, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = c.NetConn() // below TLS
-	}
-	tcp, ok := conn.(interface {
+	tcp, ok := belowTLS(conn).(interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
 	})
 	if !ok {
@@ -95,4 +92,12 @@ func (s *settings) keep(conn net.Conn) {
 	}
 	idle := time.Duration(s.keepAlive.Load()) * time.Second
 	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: max(idle/3, time.Second), Count: 3})
+}
+
+// belowTLS gives the socket of a connection, whether that is encrypted or not.
+func belowTLS(conn net.Conn) net.Conn {
+	if c, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return c.NetConn()
+	}
+	return conn
 }

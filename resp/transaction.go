@@ -115,10 +115,7 @@ func (s *session) queue(e *entry, args [][]byte) {
 		s.run.answer(command.Simple("QUEUED"))
 		return
 	}
-	s.tx.bytes += len(args) * wire.ArgOverhead
-	for _, a := range args {
-		s.tx.bytes += len(a)
-	}
+	s.tx.bytes += wire.SizeOf(args)
 	cfg := &s.server.config
 	if s.tx.bytes > cfg.QueuedBytes || len(s.tx.queue) >= cfg.QueuedCommands {
 		s.tx.queue = nil

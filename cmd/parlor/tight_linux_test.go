@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -65,6 +66,7 @@ func tightLoads() []tightLoad {
 		{name: "values of 1 KB beside a slow follower", clients: 50, pipeline: 16, command: set(200_000, mb[:1<<10]), follower: slow},
 		{name: "values of 15 MB beside a follower that is away", clients: 1, pipeline: 1, command: set(10, huge), follower: away},
 		{name: "values of 15 MB from a crowd", clients: 200, pipeline: 1, command: set(10, huge)},
+		{name: "values of 1 MB from a crowd", clients: 1000, pipeline: 1, command: set(100, mb)},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
@@ -99,16 +101,39 @@ func TestTightMemory(t *testing.T) {
 			for _, m := range members {
 				memories = append(memories, watchMemory(t, m))
 			}
+			unread := watchUnread(t, leader.resp)
 			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
 			g.settle(t)
 			g.agree(t)
-			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader, %d and %d at the followers",
-				done, refused, memories[0].most()>>20, memories[1].most()>>20, memories[2].most()>>20)
-			if slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
+			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader and %d in its sockets, %d and %d at the followers",
+				done, refused, memories[0].most()>>20, unread.Load()>>20, memories[1].most()>>20, memories[2].most()>>20)
+			if memories[0].most()+unread.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory of its own")
 			}
 		})
 	}
+}
+
+// watchUnread keeps the most bytes that the system has taken from the clients at an address and nobody has
+// read. They count against a container's limit.
+func watchUnread(t *testing.T, addr string) *atomic.Int64 {
+	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(addr).Port())
+	var most atomic.Int64
+	go func() {
+		for ; t.Context().Err() == nil; time.Sleep(time.Second) {
+			table, _ := os.ReadFile("/proc/net/tcp") // see proc_net(5)
+			sum := int64(0)
+			for line := range strings.Lines(string(table)) {
+				if f := strings.Fields(line); len(f) > 4 && strings.HasSuffix(f[1], port) {
+					_, received, _ := strings.Cut(f[4], ":")
+					n, _ := strconv.ParseInt(received, 16, 64)
+					sum += n
+				}
+			}
+			most.Store(max(most.Load(), sum))
+		}
+	}()
+	return &most
 }
 
 // run says how many commands were carried out, and how many not.

@@ -11,8 +11,9 @@ import (
 func (s *server) respMetrics(w io.Writer) {
 	st := s.resp.Stats()
 	for name, n := range map[string]*atomic.Int64{
-		"parlor_resp_connections":         &st.Clients,
-		"parlor_resp_blocked_connections": &st.Blocked,
+		"parlor_resp_connections":           &st.Clients,
+		"parlor_resp_blocked_connections":   &st.Blocked,
+		"parlor_resp_held_back_connections": &st.HeldBack,
 	} {
 		metrics.WriteGaugeFloat64(w, name, float64(n.Load()))
 	}

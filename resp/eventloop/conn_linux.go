@@ -269,6 +269,13 @@ func (c *Conn) SetKeepAliveConfig(config net.KeepAliveConfig) error {
 	})
 }
 
+// SetReadBuffer is that of net.TCPConn.
+func (c *Conn) SetReadBuffer(bytes int) error {
+	return c.use("setsockopt", func() error {
+		return syscall.SetsockoptInt(c.fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, bytes)
+	})
+}
+
 func (c *Conn) use(call string, fn func() error) error {
 	c.open.RLock()
 	defer c.open.RUnlock()

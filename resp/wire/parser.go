@@ -103,8 +103,31 @@ func (p *Parser) Size() int {
 	return max(p.total-p.bulkLen, 0) + cap(p.bulk) + cap(p.args)*ArgOverhead
 }
 
+// Progress says how many bytes of the command under way have come, and how many it is going to have if the
+// arguments that are not announced yet are like the others; both with ArgOverhead. 0: none is under way.
+func (p *Parser) Progress() (arrived, expected int) {
+	announced := len(p.args)
+	if p.state == inBulk || p.state == afterBody {
+		announced++
+	}
+	if announced == 0 {
+		return 0, 0
+	}
+	bytes := min(int64(p.total)*int64(p.want)/int64(announced), int64(p.Limits.Command))
+	return p.total - p.Missing() + announced*ArgOverhead, int(bytes) + p.want*ArgOverhead
+}
+
 // ArgOverhead is what an argument costs besides its bytes.
 const ArgOverhead = 24
+
+// SizeOf is how many bytes a command takes that is complete.
+func SizeOf(args [][]byte) int {
+	n := len(args) * ArgOverhead
+	for _, a := range args {
+		n += len(a)
+	}
+	return n
+}
 
 // Spare gives room for bytes of the argument under way, so that a long one is
 // read from the network into its place. The room grows with what has arrived.

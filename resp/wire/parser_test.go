@@ -175,6 +175,28 @@ func TestLongArgumentsAreNotKept(t *testing.T) {
 }
 
 // frame writes a command as clients do.
+func TestProgressOfACommand(t *testing.T) {
+	value := strings.Repeat("v", 1000)
+	for _, c := range []struct {
+		name, sent        string
+		arrived, expected int
+	}{
+		{"none is under way", frame("SET", "k", value), 0, 0},
+		{"no argument is announced", "*3\r\n$", 0, 0},
+		{"the last is announced", "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000\r\nvv", 6 + 3*ArgOverhead, 1004 + 3*ArgOverhead},
+		{"one of ten has come", "*10\r\n$1000\r\n" + value + "\r\n", 1000 + ArgOverhead, 10 * (1000 + ArgOverhead)},
+		{"more than may come", "*100\r\n$1000\r\n" + value, 1000 + ArgOverhead, 20_000 + 100*ArgOverhead},
+	} {
+		p := Parser{Limits: Limits{Elements: 100, Bulk: 1000, Inline: 100, Command: 20_000}}
+		if _, err := parseAll(&p, []byte(c.sent)); err != nil {
+			t.Fatal(err)
+		}
+		if arrived, expected := p.Progress(); arrived != c.arrived || expected != c.expected {
+			t.Errorf("%s: %d of %d bytes, want %d of %d", c.name, arrived, expected, c.arrived, c.expected)
+		}
+	}
+}
+
 func frame(args ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLog lets raft write to our log. While a member is down raft complains
@@ -55,9 +56,13 @@ func (r *recentTexts) isNew(text string) bool {
 	return true
 }
 
-// complain writes a warning unless it was written a moment ago about the same
+// complainUnless writes a warning unless all is as usual, or it was written a moment ago about the same
 // member.
-func (r *raftLog) complain(level hclog.Level, msg string, args []any) {
+func (r *raftLog) complainUnless(usual bool, msg string, args []any) {
+	if usual {
+		r.Log(hclog.Debug, msg, args...)
+		return
+	}
 	text := msg
 	for i := 0; i+1 < len(args); i += 2 {
 		if args[i] == "peer" || args[i] == "target" {
@@ -65,7 +70,7 @@ func (r *raftLog) complain(level hclog.Level, msg string, args []any) {
 		}
 	}
 	if r.recent.isNew(text) {
-		r.Log(level, msg, args...)
+		r.Log(hclog.Warn, msg, args...)
 	}
 }
 
@@ -102,20 +107,22 @@ func (r *raftLog) Log(level hclog.Level, msg string, args ...any) {
 func (r *raftLog) Trace(msg string, args ...any) { r.Log(hclog.Trace, msg, args...) }
 func (r *raftLog) Debug(msg string, args ...any) { r.Log(hclog.Debug, msg, args...) }
 func (r *raftLog) Info(msg string, args ...any)  { r.Log(hclog.Debug, msg, args...) }
-func (r *raftLog) Warn(msg string, args ...any)  { r.complain(hclog.Warn, msg, args) }
-func (r *raftLog) Error(msg string, args ...any) {
-	if isOwnEnd(args) {
-		r.Log(hclog.Debug, msg, args...)
-		return
-	}
-	r.complain(hclog.Warn, msg, args)
+func (r *raftLog) Warn(msg string, args ...any)  { r.complainUnless(isMatching(msg, args), msg, args) }
+func (r *raftLog) Error(msg string, args ...any) { r.complainUnless(isOwnEnd(args), msg, args) }
+
+// isMatching says whether a warning is of a leader who looks for where a member's log ends: that is
+// how each one begins that joins or comes back.
+func isMatching(msg string, args []any) bool {
+	return msg == "appendEntries rejected, sending older logs" || msg == "failed to get previous log" && names(args, raft.ErrLogNotFound)
 }
 
 // isOwnEnd says whether a complaint is about a connection that this member has
 // closed itself: that is what stopping is.
-func isOwnEnd(args []any) bool {
+func isOwnEnd(args []any) bool { return names(args, net.ErrClosed) }
+
+func names(args []any, target error) bool {
 	for _, a := range args {
-		if err, ok := a.(error); ok && errors.Is(err, net.ErrClosed) {
+		if err, ok := a.(error); ok && errors.Is(err, target) {
 			return true
 		}
 	}

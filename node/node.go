@@ -233,7 +233,7 @@ func (n *Node) Start(ctx context.Context) error {
 }
 
 func (n *Node) start(context.Context) error {
-	n.book = transport.NewBook()
+	n.book = transport.NewBook(n.id.NodeID, n.id.Cluster)
 	n.calls = newCallClient(n.guard, n.book)
 	ln, err := link.Listen(n.id.ListenAddr())
 	if err != nil {

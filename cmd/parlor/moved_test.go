@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func TestThreeMachinesMoveToAnotherNetwork(t *testing.T) {
 	}
 	_ = client.Close()
 	g.stop(20 * time.Second)
+	g.joinedQuietly(t)
 
 	// One of the addresses that the operator gives is of the old network.
 	base, old := freePorts(t, 3), g.members[0].cluster
@@ -93,5 +95,16 @@ func (g *localGroup) isCloned(t *testing.T, original *member) {
 	defer func() { _ = client.Close() }()
 	if err := client.Set(t.Context(), "packed", "still", 0).Err(); err != nil {
 		t.Errorf("the original: %v", err)
+	}
+}
+
+// joinedQuietly fails if a node has warned of what happens whenever one joins.
+func (g *localGroup) joinedQuietly(t *testing.T) {
+	t.Helper()
+	usual := regexp.MustCompile(`level=WARN.*(unable to get address|previous log|older logs).*`)
+	for _, m := range g.members {
+		if warning := usual.FindString(tail(m.logFile, 1000)); warning != "" {
+			t.Errorf("%s: %s", m.name, warning)
+		}
 	}
 }

@@ -18,6 +18,8 @@ const hearsayTime = 20 * time.Second
 // It counts for a while only. Nobody takes back what he has said: the member may have
 // moved on while this one was cut off, or it was a copy of it that spoke, and is gone.
 type Book struct {
+	self, own string // this member, and its address
+
 	mu        sync.RWMutex
 	announced map[string]hearsay
 	told      map[string]hearsay     // by others, of members that have not announced themselves
@@ -36,9 +38,11 @@ func (h hearsay) counts(recorded string) bool {
 	return h.addr != "" && h.recorded == recorded && time.Since(h.at) < hearsayTime
 }
 
-// NewBook is empty.
-func NewBook() *Book {
+// NewBook is that of the member with this id and cluster address.
+func NewBook(id, addr string) *Book {
 	return &Book{
+		self:      id,
+		own:       addr,
 		announced: map[string]hearsay{},
 		told:      map[string]hearsay{},
 		known:     func(string) string { return "" },
@@ -106,6 +110,9 @@ func (b *Book) Find(id string) string {
 // ServerAddr is part of raft.ServerAddressProvider.
 func (b *Book) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	addr := b.Find(string(id))
+	if addr == "" && string(id) == b.self { // raft signs its answers before it has a configuration
+		addr = b.own
+	}
 	if addr == "" {
 		return "", errors.New("the address of member " + string(id) + " is not known")
 	}

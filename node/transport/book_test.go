@@ -8,7 +8,7 @@ import (
 
 // bookOf is a Book beside a raft configuration of one member, whose address the test changes.
 func bookOf(t *testing.T, recorded *string) (b *Book, want func(addr string)) {
-	b = NewBook()
+	b = NewBook("self", "here")
 	b.Follow(func(string) string { return *recorded })
 	return b, func(addr string) {
 		t.Helper()

@@ -47,9 +47,10 @@ type Config struct {
 	// MaxCommand is how many bytes the arguments of a command may have
 	// together. Default 64 MiB.
 	MaxCommand int
-	// LongBytes is how many bytes of commands of 64 KiB or more may be coming
-	// in or be carried out at a time; more are not read until there is room.
-	// It should be less than the Store lets wait. Default 64 MiB.
+	// LongBytes is how many bytes of commands and transactions of 64 KiB or
+	// more may be coming in or be carried out at a time; more are not read
+	// until there is room. It should be less than the Store lets wait.
+	// Default 64 MiB.
 	LongBytes int
 	// OutputLimit is how many bytes of replies may wait for a client before
 	// no more of its commands are read. Default 64 MiB.

@@ -17,13 +17,13 @@ const (
 	// Those who are in hold nobody up if less than gatePace bytes come from all of them in gatePeriod.
 	gatePeriod = 200 * time.Millisecond
 	gatePace   = 1 << 20
-	// heldBackBuffer is how many bytes the system is to take from a client that has been held back. Left to
-	// itself it comes to take whole commands, which count against a container's memory as well.
-	heldBackBuffer = 256 << 10
+	// heldBackBuffer is how many bytes the system is to take from a client that has been held back: what
+	// Linux begins with. Left to itself it comes to take whole commands, which count against a container's memory too.
+	heldBackBuffer = 64 << 10
 )
 
-// gate bounds the bytes of long commands, from when they begin to come in until they are answered. Any
-// goroutine may call it.
+// gate bounds the bytes of long commands, from when they begin to come in until they are answered. A
+// transaction is one command to it (passage.go). Any goroutine may call it.
 //
 // Those who wait get the same share of bytes each, so that a command of 100 KB does not stand behind a hundred of
 // 10 MB: they are let in in the order in which they would be through if all were read side by side (fair

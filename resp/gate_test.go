@@ -71,29 +71,42 @@ func (c *testClient) offer(s string) {
 // refused, and short commands go on.
 func TestACrowdOfLongCommandsTakesTurns(t *testing.T) {
 	t.Parallel()
-	const clients, size = 24, 1 << 20
+	const clients, size = 32, 1 << 20
 	mset := []string{"MSET"}
 	for i := range 64 {
 		mset = append(mset, fmt.Sprint("k", i), strings.Repeat("v", size/64))
 	}
-	for name, command := range map[string]string{"one value": frame("SET", "k", strings.Repeat("v", size)), "many": frame(mset...)} {
+	multi := func(commands int) string {
+		return frame("MULTI") + strings.Repeat(frame("SET", "k", strings.Repeat("v", size/commands)), commands) + frame("EXEC")
+	}
+	for name, sends := range map[string]struct {
+		command string
+		replies int
+	}{
+		"one value":                  {frame("SET", "k", strings.Repeat("v", size)), 1},
+		"many values":                {frame(mset...), 1},
+		"a transaction of two":       {multi(2), 4},
+		"a transaction of very many": {multi(500), 502},
+	} {
 		t.Run(name, func(t *testing.T) {
 			store := newFakeStore()
 			store.leaderless.Store(true)
-			srv := startServer(t, Config{LongBytes: size * 5 / 2, ClientMemory: 8 * size, RequestTimeout: time.Minute}, store)
+			srv := startServer(t, Config{LongBytes: size * 5 / 2, ClientMemory: 16 * size, RequestTimeout: time.Minute}, store)
 			neverLook(srv)
 			var crowd []*testClient
 			for range clients {
 				c := dial(t, srv.Addr())
-				c.offer(command + command)
+				c.offer(sends.command + sends.command)
 				crowd = append(crowd, c)
 			}
-			waitFor(t, "most to be held back", func() bool { return srv.Stats().HeldBack.Load() >= clients-5 })
+			waitFor(t, "most to be held back", func() bool { return srv.Stats().HeldBack.Load() >= clients-10 })
 			dial(t, srv.Addr()).want(`"short"`, "ECHO", "short")
 			store.leaderless.Store(false)
 			for _, c := range crowd {
-				if first, second := c.read(), c.read(); first != "+OK" || second != "+OK" {
-					t.Fatalf("answered %s and %s", first, second)
+				for range 2 * sends.replies {
+					if got := c.read(); got[0] == '-' {
+						t.Fatal("answered", got)
+					}
 				}
 			}
 		})

@@ -56,7 +56,7 @@ type guardConn struct {
 	failure  error      // protocol error that comes after batch
 	lastRead int        // bytes of the last read into buf
 	readErr  error      // end of the input, found while nobody read
-	claim    *claim     // of a long command, until it is answered
+	passage  passage    // of what is long through the gate
 
 	held atomic.Int64 // bytes of commands that are coming in, roughly
 	room atomic.Int64 // length of buf
@@ -206,8 +206,8 @@ func (g *guardConn) parseBuffered() {
 			break
 		}
 		g.started = time.Time{}
-		if g.claim != nil && len(g.batch) == 0 {
-			g.gate.complete(g.claim, wire.SizeOf(args))
+		if g.passage.claim != nil && !g.passage.inMulti {
+			g.cameWhole(wire.SizeOf(args))
 		}
 		if g.batch == nil {
 			g.batch, g.spare = g.spare, nil
@@ -243,52 +243,6 @@ func (g *guardConn) fill(wait bool) error {
 		return readResult(n, err)
 	}
 	return g.fillBuffer(wait)
-}
-
-var errNoTurn = errors.New("a long command has to wait for its turn")
-
-// passGate is called before more is read. Who has not logged in has no long commands to speak of, and must
-// hold nobody up.
-func (g *guardConn) passGate(wait bool) error {
-	arrived, expected := g.parser.Progress()
-	if g.claim != nil && g.gate.progress(g.claim, arrived, expected) {
-		return nil
-	}
-	g.leaveGate()
-	if expected < longCommand || !g.authenticated {
-		return nil
-	}
-	if g.claim = g.gate.try(arrived, expected); g.claim != nil {
-		return nil
-	}
-	if !wait {
-		return errNoTurn
-	}
-	return g.awaitTurn(arrived, expected)
-}
-
-// awaitTurn holds the client back, for a time that does not count as his.
-func (g *guardConn) awaitTurn(arrived, expected int) error {
-	if tcp, ok := belowTLS(g.Conn).(interface{ SetReadBuffer(int) error }); ok {
-		_ = tcp.SetReadBuffer(heldBackBuffer) // who is gone is noticed when he is read
-	}
-	began := time.Now()
-	if g.claim = g.gate.await(arrived, expected, g.ended); g.claim == nil {
-		return errConnClosed
-	}
-	if !g.started.IsZero() {
-		g.started = g.started.Add(time.Since(began))
-	}
-	return nil
-}
-
-// leaveGate makes room for another long command. One is always the first of its batch, so it has been carried
-// out, or has begun to wait for something else than the group, when the first replies go.
-func (g *guardConn) leaveGate() {
-	if g.claim != nil {
-		g.gate.leave(g.claim)
-		g.claim = nil
-	}
 }
 
 // fillBuffer reads into the buffer, which grows up to the longest line that

@@ -27,7 +27,7 @@ func (b *backlog) add(n int) {
 	}
 }
 
-// comes is told of bytes of a command that is not complete. On a fast line many times the limit
+// comes is told of bytes of a command or a transaction that is not complete. On a fast line many times the limit
 // would come between two looks of the housekeeper.
 func (b *backlog) comes(n int64) {
 	if limit := b.limit.Load(); n > 0 && limit > 0 && b.came.Add(n) > limit/8 {

@@ -161,7 +161,7 @@ func (s *session) emit(r command.Reply) {
 
 // pushReplies sends what was emitted on its way.
 func (s *session) pushReplies() {
-	s.guard.leaveGate()
+	s.guard.answered()
 	out := s.out
 	s.out = nil
 	if len(out) == 0 {

@@ -89,6 +89,7 @@ func (s *session) multi([][]byte) (command.Reply, error) {
 		return command.Reply{}, errNestedMulti
 	}
 	s.tx.open = true
+	s.guard.beginMulti()
 	s.queued.Store(0)
 	return command.OK, nil
 }
@@ -103,6 +104,7 @@ func (s *session) discard([][]byte) (command.Reply, error) {
 
 func (s *session) closeTx() {
 	s.tx.clear()
+	s.guard.endMulti()
 	s.queued.Store(-1)
 	s.txBytes.Store(0)
 }
@@ -115,7 +117,9 @@ func (s *session) queue(e *entry, args [][]byte) {
 		s.run.answer(command.Simple("QUEUED"))
 		return
 	}
-	s.tx.bytes += wire.SizeOf(args)
+	size := wire.SizeOf(args)
+	s.tx.bytes += size
+	s.guard.queued(size)
 	cfg := &s.server.config
 	if s.tx.bytes > cfg.QueuedBytes || len(s.tx.queue) >= cfg.QueuedCommands {
 		s.tx.queue = nil

@@ -67,6 +67,15 @@ func tightLoads() []tightLoad {
 		{name: "values of 15 MB beside a follower that is away", clients: 1, pipeline: 1, command: set(10, huge), follower: away},
 		{name: "values of 15 MB from a crowd", clients: 200, pipeline: 1, command: set(10, huge)},
 		{name: "values of 1 MB from a crowd", clients: 1000, pipeline: 1, command: set(100, mb)},
+		{name: "transactions of 10 MB from a crowd", clients: 200, pipeline: 1000, command: func(client, i int) []string {
+			switch i % 1000 {
+			case 0:
+				return []string{"MULTI"}
+			case 999:
+				return []string{"EXEC"}
+			}
+			return []string{"SET", strconv.Itoa(client%10*1000 + i%1000), mb[:10<<10]}
+		}},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
@@ -108,7 +117,7 @@ func TestTightMemory(t *testing.T) {
 			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader and %d in its sockets, %d and %d at the followers",
 				done, refused, memories[0].most()>>20, unread.Load()>>20, memories[1].most()>>20, memories[2].most()>>20)
 			if memories[0].most()+unread.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
-				t.Error("a node took more than 1 GB of memory of its own")
+				t.Error("a node took more than 1 GB of memory")
 			}
 		})
 	}

@@ -192,7 +192,7 @@ func TestClientsThatAreHeldBack(t *testing.T) {
 	awaitHeldBack(t, srv, 2)
 	dial(t, srv.Addr()).want(":1", "CLIENT", "KILL", "ID", id)
 	awaitHeldBack(t, srv, 1)
-	time.Sleep(timeout)
+	time.Sleep(timeout) // nothing tells that it has passed: nothing is to happen
 	store.leaderless.Store(false)
 	if got := patient.read(); got != "+OK" {
 		t.Errorf("who has waited was answered %s", got)

@@ -30,6 +30,10 @@ type Browser struct {
 	ctx context.Context
 }
 
+// addressBar names the pages that Chromium loads for its address bar, even without a
+// window. They cost more than all else that it does when it starts.
+const addressBar = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI"
+
 // Open starts a browser for the time of the test, or skips the test where there
 // is none.
 func Open(t *testing.T) *Browser {
@@ -46,7 +50,7 @@ func Open(t *testing.T) *Browser {
 		chromedp.Flag("lang", "en-US"),
 		// The window's frame is then in the page's process, where one connection sees it.
 		chromedp.Flag("disable-site-isolation-trials", true),
-		chromedp.Flag("disable-features", "IsolateOrigins,site-per-process,Translate"),
+		chromedp.Flag("disable-features", "IsolateOrigins,site-per-process,Translate,"+addressBar),
 	)
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, cancel := chromedp.NewContext(allocator)

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -148,6 +149,8 @@ func (s *Server) describeAgentSend(op *huma.Operation) {
 // document serves the OpenAPI document, which is complete now.
 func (s *Server) document() {
 	const path = "/v1/openapi.json"
+	// Few ever ask for it, and encoding it takes longer than all the rest of New.
+	encoded := sync.OnceValue(func() []byte { return encode(s.api.OpenAPI()) })
 	s.open(endpoint{method: http.MethodGet, path: path, id: "getOpenAPI", tag: "health", summary: "This document"},
 		func(op *huma.Operation) {
 			op.Responses["200"] = &huma.Response{Description: http.StatusText(http.StatusOK), Content: map[string]*huma.MediaType{
@@ -157,7 +160,7 @@ func (s *Server) document() {
 		func(ctx *fasthttp.RequestCtx) {
 			ctx.SetContentType("application/json")
 			ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-cache")
-			ctx.Response.SetBodyRaw(s.openapi)
+			ctx.Response.SetBodyRaw(encoded())
 		})
 	// The framework's own form of errors never gets out.
 	schemas := s.api.OpenAPI().Components.Schemas.Map()
@@ -166,7 +169,6 @@ func (s *Server) document() {
 		property := schemas["Problem"].Properties["code"]
 		property.Enum = append(property.Enum, code)
 	}
-	s.openapi = encode(s.api.OpenAPI())
 }
 
 // unixMilli gives the time of a number of ms since 1970, UTC.

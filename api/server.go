@@ -68,7 +68,6 @@ type Server struct {
 	http    *fasthttp.Server
 	router  *router.Router
 	api     huma.API
-	openapi []byte   // the document
 	folders []string // paths of files that want a slash at their end
 	limits  limiters
 

@@ -106,10 +106,7 @@ func TestMessagesLeftWhileNobodyIsThere(t *testing.T) {
 func TestWhoMaySeeOfflineMessages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	hash, err := passwordHash()
-	if err != nil {
-		t.Fatal(err)
-	}
+	hash := passwordHash()
 	w.run(core.SiteCreate{ID: "other"}.Args(), core.AgentCreate{ID: "olga", Site: "other", PasswordHash: hash, Role: core.RoleAdmin}.Args())
 	vera, _ := w.stranger().visit("https://shop.example/")
 	id := vera.leaves("Hello?")

@@ -17,10 +17,7 @@ func TestRevokedAtOnce(t *testing.T) {
 	}{
 		{"signed out", func(_ *world, bob *actor) { bob.do("POST", "/v1/logout", nil).ok() }},
 		{"another password", func(w *world, _ *actor) {
-			hash, err := passwordHash()
-			if err != nil {
-				t.Fatal(err)
-			}
+			hash := passwordHash()
 			w.group.advance(1)
 			w.run(core.AgentUpdate{ID: "bob", PasswordHash: hash}.Args())
 		}},

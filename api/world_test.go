@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
+	"golang.org/x/crypto/argon2"
 
 	"github.com/parlorchat/parlor/api"
 	"github.com/parlorchat/parlor/core"
@@ -116,18 +118,19 @@ func newRealWorld(t *testing.T, change ...func(*api.Config)) *world {
 	return w
 }
 
-// passwordHash is made once: it is slow on purpose.
-var passwordHash = sync.OnceValues(func() (string, error) { return core.HashPassword(password) })
+// passwordHash is that of the agents whom every story finds. It has the least cost that
+// argon2id knows, as they sign in hundreds of times; those whom a story makes have the real one.
+func passwordHash() string {
+	salt, text := []byte("salty-salt"), base64.RawStdEncoding.EncodeToString
+	return "$argon2id$v=19$m=8,t=1,p=1$" + text(salt) + "$" + text(argon2.IDKey([]byte(password), salt, 1, 8, 1, 32))
+}
 
 // embedded reads the widget's files once.
 var embedded = sync.OnceValues(web.New)
 
 func (w *world) furnish(change ...func(*api.Config)) {
 	w.t.Helper()
-	hash, err := passwordHash()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	hash := passwordHash()
 	w.run(
 		core.SiteCreate{ID: "shop", Name: "The Shop"}.Args(),
 		core.DepartmentCreate{ID: "sales", Site: "shop", Name: "Sales"}.Args(),

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -135,7 +136,7 @@ type sparse struct {
 }
 
 func (s *sparse) Write(p []byte) (int, error) {
-	zero := !slices.ContainsFunc(p, func(b byte) bool { return b != 0 })
+	zero := bytes.Count(p, []byte{0}) == len(p)
 	s.at += int64(len(p))
 	if zero {
 		return len(p), s.f.Truncate(s.at)

@@ -96,16 +96,27 @@ func (n *Node) look(fn func(tx *keyspace.Tx) error) error {
 // Walk is View for reads that take longer: fn sees one instant and holds no writer
 // up, for up to 30 seconds. It must wait for nothing: see storage.DB.Walk.
 func (n *Node) Walk(fn func(tx *keyspace.Tx) error) error {
-	if err := n.serves(); err != nil {
-		return err
-	}
+	return n.db.Walk(n.walker(fn))
+}
+
+// WalkInLine is Walk for an fn that can begin again, and so does not fail
+// for the crowd that reads before it: see storage.DB.WalkInLine.
+func (n *Node) WalkInLine(await storage.AwaitSeat, fn func(tx *keyspace.Tx) error) error {
+	return n.db.WalkInLine(await, n.walker(fn))
+}
+
+// walker shows fn the rows if the member serves, and they are no older than those it has now.
+func (n *Node) walker(fn func(tx *keyspace.Tx) error) func(storage.Reader, storage.State) error {
 	promised := n.applied.index.Load() // before: what is written from now on is not seen
-	return n.db.Walk(func(rows storage.Reader, st storage.State) error {
+	return func(rows storage.Reader, st storage.State) error {
+		if err := n.serves(); err != nil {
+			return err
+		}
 		if st.Index < promised {
 			return errReseeding
 		}
 		return fn(keyspace.NewReader(rows, n.readTime.at(st.Clock)))
-	})
+	}
 }
 
 // readClock is the group's time as of now.

@@ -251,6 +251,10 @@ func (f *fakeStore) Walk(fn func(tx *keyspace.Tx) error) error {
 	return f.View(fn)
 }
 
+func (f *fakeStore) WalkInLine(_ func(chan<- struct{}) error, fn func(tx *keyspace.Tx) error) error {
+	return f.Walk(fn)
+}
+
 func (f *fakeStore) Watch(fn func([]string)) (cancel func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -458,7 +458,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 // readLong runs the first of items without holding up writers. If it may have to wait for
 // the disk, it does so for the next ones as well.
 func (r *run) readLong(items []item) error {
-	return r.s.server.store.Walk(func(tx *keyspace.Tx) error {
+	return r.s.server.store.WalkInLine(r.s.awaitSeat, func(tx *keyspace.Tx) error {
 		if tx.Cold() {
 			load(tx, items[:min(len(items), viewReads)])
 		}
@@ -467,6 +467,27 @@ func (r *run) readLong(items []item) error {
 		r.held += it.reply.Size()
 		return nil
 	})
+}
+
+// awaitSeat waits behind others who read much, for as long as the client does: one that has
+// given up and asks again would make the line longer each time.
+func (s *session) awaitSeat(seat chan<- struct{}) error {
+	var hangup <-chan struct{}
+	if s.unblock.Load() == nil { // else await watches, and there can be one only
+		var stop func()
+		hangup, stop = s.guard.watchHangup()
+		defer stop()
+	}
+	select {
+	case seat <- struct{}{}:
+		return nil
+	case <-s.server.stop:
+		return command.ErrClosing
+	case <-hangup:
+	case <-s.guard.ended:
+	}
+	s.end()
+	return errConnClosed
 }
 
 // load waits for the disk for all of some reads together.

@@ -383,7 +383,7 @@ func (s *session) execReads(tx *transaction) error {
 		})
 	}
 	if !done && err == nil {
-		err = s.server.store.Walk(func(view *keyspace.Tx) error {
+		err = s.server.store.WalkInLine(s.awaitSeat, func(view *keyspace.Tx) error {
 			found, err := s.readTogether(view, tx)
 			s.countTogether(view, tx, found)
 			return err

@@ -14,6 +14,9 @@ import (
 // What a reader has passed he may keep for his answer, and who take turns all end late: a hundred would
 // have most of a hundred large answers in memory together. So there are only some seats for who
 // has passed much, and fewer for who has passed more. A seat is kept until the read ends.
+//
+// In a crowd that wait can outlast a Snapshot. So who can begin again (DB.WalkInLine) soon
+// lets go of his, and waits with empty hands.
 
 const (
 	// freeRows is how much a read does without a turn. One that is in a Walk only for
@@ -37,6 +40,10 @@ type seats struct {
 	bytes int
 	taken chan struct{}
 }
+
+// AwaitSeat sends one value to seat, which takes as long as the reads of those who
+// came before, or says why it has given up.
+type AwaitSeat = func(seat chan<- struct{}) error
 
 // open lets so many read at a time.
 func (t *turns) open(readers int) {
@@ -71,6 +78,9 @@ type turn struct {
 	ends   time.Time // zero: it is not his turn
 	bytes  int       // of the rows that he has passed
 	seated int       // he has one of each of so many of turns.seats
+
+	stays   time.Duration // how long he waits for a seat; 0: until the deadline
+	crowded bool          // he has waited for one in vain
 }
 
 // work is told of rows that the reader has passed or is about to, and returns when he
@@ -82,7 +92,12 @@ func (t *turn) work(rows int, now, deadline time.Time) bool {
 	var ok bool
 	for ; t.seated < len(t.of.seats) && t.bytes >= t.of.seats[t.seated].bytes; t.seated++ {
 		t.leave()
-		if now, ok = t.of.wait(t.of.seats[t.seated].taken, now, deadline); !ok {
+		until := deadline
+		if t.stays > 0 && t.stays < deadline.Sub(now) {
+			until = now.Add(t.stays)
+		}
+		if now, ok = t.of.wait(t.of.seats[t.seated].taken, now, until); !ok {
+			t.crowded = true
 			return false
 		}
 	}
@@ -97,6 +112,17 @@ func (t *turn) work(rows int, now, deadline time.Time) bool {
 		t.ends = now.Add(turnTime)
 	}
 	return ok
+}
+
+// sit gets all seats that he has not, for who has no Snapshot.
+func (t *turn) sit(await AwaitSeat) error {
+	defer func(began time.Time) { t.of.waited.Add(int64(time.Since(began))) }(time.Now())
+	for ; t.seated < len(t.of.seats); t.seated++ {
+		if err := await(t.of.seats[t.seated].taken); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // end gives up turn and seats.

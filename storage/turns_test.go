@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -158,6 +159,70 @@ func TestOnlySomeReadersHavePassedMuchAtATime(t *testing.T) {
 	}
 	if n := len(db.turns.seats[0].taken); n > 0 {
 		t.Errorf("%d seats stay taken", n)
+	}
+}
+
+// Who can begin again lets go of his snapshot while he waits behind a crowd, and reads
+// what is there when it is his turn.
+func TestAReaderInLineBeginsAgain(t *testing.T) {
+	t.Parallel()
+	gone := errors.New("gone")
+	for level := range 2 {
+		for _, givesUp := range []error{nil, gone} {
+			db := tableForTurns(t)
+			seats := db.turns.seats[level].taken
+			for range cap(seats) {
+				seats <- struct{}{}
+			}
+			var first *Snapshot
+			var read []uint64
+			err := db.WalkInLine(func(seat chan<- struct{}) error {
+				if !first.closed || len(db.turns.taken) > 0 {
+					t.Error("he waits with his snapshot, or his turn")
+				}
+				if seat == seats {
+					db.Begin().Commit(State{Index: 2})
+					for len(seats) > 0 {
+						<-seats
+					}
+				}
+				if givesUp == nil {
+					seat <- struct{}{}
+				}
+				return givesUp
+			}, func(r Reader, st State) error {
+				if s := r.(*Snapshot); first == nil {
+					if first = s; s.turn.stays <= 0 || s.turn.stays > db.opt.ReaderLifetime/2 {
+						t.Errorf("he would stay for %v", s.turn.stays)
+					}
+					s.turn.stays = time.Millisecond
+				}
+				r.Get([]byte("large"))
+				read = append(read, st.Index)
+				return nil
+			})
+			if err != givesUp || givesUp == nil && !slices.Equal(read, []uint64{2}) || givesUp != nil && read != nil {
+				t.Errorf("without seat %d he has read the states %v, and is told %v; want %v", level, read, err, givesUp)
+			}
+			if n := len(db.turns.seats[0].taken) + len(db.turns.seats[1].taken); n > 0 {
+				t.Errorf("%d seats stay taken", n)
+			}
+		}
+	}
+}
+
+func TestAReaderWhoIsTooSlowByHimselfDoesNotBeginAgain(t *testing.T) {
+	t.Parallel()
+	calls := 0
+	err := tableForTurns(t).WalkInLine(nil, func(r Reader, _ State) error {
+		calls++
+		r.Get([]byte("large"))
+		r.(*Snapshot).deadline = time.Time{}
+		r.Get([]byte("large"))
+		return nil
+	})
+	if !errors.Is(err, ErrExpired) || calls != 1 {
+		t.Errorf("he has begun %d times, and is told %v", calls, err)
 	}
 }
 

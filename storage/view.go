@@ -315,15 +315,39 @@ func (db *DB) fill(s *Snapshot, counts bool) {
 // others who do (turns.go), so it must not wait for anything, nor Walk again. After
 // Options.ReaderLifetime it is ended by a panic wherever it reads, and Walk fails with
 // ErrExpired. Walk does before what those in a hurry found to take too long.
-func (db *DB) Walk(fn func(Reader, State) error) (err error) {
+func (db *DB) Walk(fn func(Reader, State) error) error {
+	t := turn{of: &db.turns}
+	defer t.end()
+	return db.walk(&t, fn)
+}
+
+// WalkInLine is Walk for an fn that can begin again. Where so many read much that fn has waited
+// for them for a sixth of its lifetime, it is ended; await waits on, for as long as it likes, and
+// fn is called a second time, with a newer Snapshot. An error of await is returned.
+func (db *DB) WalkInLine(await AwaitSeat, fn func(Reader, State) error) error {
+	t := turn{of: &db.turns, stays: db.opt.ReaderLifetime / 6}
+	defer t.end()
+	if err := db.walk(&t, fn); !t.crowded {
+		return err
+	}
+	if err := t.sit(await); err != nil {
+		return err
+	}
+	return db.walk(&t, fn)
+}
+
+// walk calls fn once, and leaves the reader the seats that he has come to have.
+func (db *DB) walk(t *turn, fn func(Reader, State) error) (err error) {
 	db.tidy()
 	s, err := db.snapshot(true)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	s.turn.of = &db.turns
+	s.turn = *t
 	defer func() {
+		s.turn.leave()
+		*t = s.turn
 		if s.expired { // else a panic is somebody else's
 			_, err = recover(), ErrExpired
 		}
@@ -346,7 +370,6 @@ func (s *Snapshot) Err() error {
 func (s *Snapshot) Close() {
 	if !s.closed {
 		s.closed = true
-		s.turn.end()
 		s.endCounting(nil)
 		s.base.release()
 	}

@@ -101,8 +101,8 @@ func (n *Node) Walk(fn func(tx *keyspace.Tx) error) error {
 
 // WalkInLine is Walk for an fn that can begin again, and so does not fail
 // for the crowd that reads before it: see storage.DB.WalkInLine.
-func (n *Node) WalkInLine(await storage.AwaitSeat, fn func(tx *keyspace.Tx) error) error {
-	return n.db.WalkInLine(await, n.walker(fn))
+func (n *Node) WalkInLine(await storage.AwaitSeat, fn func(tx *keyspace.Tx) error, then func()) error {
+	return n.db.WalkInLine(await, n.walker(fn), then)
 }
 
 // walker shows fn the rows if the member serves, and they are no older than those it has now.

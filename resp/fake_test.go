@@ -251,8 +251,12 @@ func (f *fakeStore) Walk(fn func(tx *keyspace.Tx) error) error {
 	return f.View(fn)
 }
 
-func (f *fakeStore) WalkInLine(_ func(chan<- struct{}) error, fn func(tx *keyspace.Tx) error) error {
-	return f.Walk(fn)
+func (f *fakeStore) WalkInLine(_ func(chan<- struct{}) error, fn func(tx *keyspace.Tx) error, then func()) error {
+	err := f.Walk(fn)
+	if err == nil {
+		then()
+	}
+	return err
 }
 
 func (f *fakeStore) Watch(fn func([]string)) (cancel func()) {
@@ -338,6 +342,7 @@ func startLogged(t testing.TB, config Config, store Store, log *slog.Logger) *Se
 			t.Errorf("%d bytes are counted as waiting after Close", n)
 		}
 		wantEmpty(t, srv.gate)
+		wantEmpty(t, srv.exit)
 	})
 	return srv
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // gate bounds the bytes of long commands, from when they begin to come in until they are answered. A
-// transaction is one command to it (passage.go). Any goroutine may call it.
+// transaction is one command to it (passage.go). Another one bounds replies (exit.go). Any goroutine may call it.
 //
 // Those who wait get the same share of bytes each, so that a command of 100 KB does not stand behind a hundred of
 // 10 MB: they are let in in the order in which they would be through if all were read side by side (fair
@@ -105,6 +105,21 @@ func (g *gate) progress(c *claim, arrived, bytes int) (goOn bool) {
 	g.count(c, bytes, c.slow)
 	g.advance()
 	return !c.slow || arrived-c.slowAt < gatePace
+}
+
+// flowed is progress for claims that stay as they are, however slow they have been.
+func (g *gate) flowed(bytes int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.came += bytes
+}
+
+// resize makes the gate so many bytes wide.
+func (g *gate) resize(width int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.width = width
+	g.advance()
 }
 
 // complete is told that all of a command has come, with so many bytes. These count however slowly they came.

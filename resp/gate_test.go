@@ -34,9 +34,11 @@ func (h *handGate) period() {
 
 // neverLook keeps a server from finding its clients slow, however busy the machine is.
 func neverLook(srv *Server) {
-	srv.gate.mu.Lock()
-	defer srv.gate.mu.Unlock()
-	srv.gate.later = func(func()) {}
+	for _, g := range []*gate{srv.gate, srv.exit} {
+		g.mu.Lock()
+		g.later = func(func()) {}
+		g.mu.Unlock()
+	}
 }
 
 func wantEmpty(t testing.TB, g *gate) {

@@ -44,6 +44,8 @@ type outbox struct {
 	size    int   // bytes in queue and being written
 	closing bool  // write what is there, then end
 	err     error // why nothing is written any more
+
+	departures []departure // what of queue has passed the exit
 }
 
 // frames are some that wait, of which the client may have a part already. The
@@ -291,6 +293,7 @@ func (o *outbox) failLocked(err error) {
 		o.err = err
 	}
 	o.all.add(-o.size)
+	o.departedLocked(o.size)
 	o.held, o.queue, o.size = nil, nil, 0
 	o.changed.Broadcast()
 }
@@ -341,6 +344,10 @@ func (o *outbox) write(batch []frames) error {
 			n = min(n, o.size) // 0 if it failed meanwhile
 			o.size -= n
 			o.all.add(-n)
+			if len(o.departures) > 0 {
+				o.departures[0].exit.flowed(n)
+				o.departedLocked(n)
+			}
 			o.changed.Broadcast()
 			o.mu.Unlock()
 		}

@@ -17,9 +17,9 @@ type walkedStore struct {
 	walks atomic.Int64
 }
 
-func (s *walkedStore) WalkInLine(await func(chan<- struct{}) error, fn func(tx *keyspace.Tx) error) error {
+func (s *walkedStore) WalkInLine(await func(chan<- struct{}) error, fn func(tx *keyspace.Tx) error, then func()) error {
 	s.walks.Add(1)
-	return s.Store.WalkInLine(await, fn)
+	return s.Store.WalkInLine(await, fn, then)
 }
 
 // A leaderboard of many players, who win points all the time, answers as Redis

@@ -35,6 +35,7 @@ type run struct {
 	done    int           // so many of the reads have their replies
 	emitted int           // so many of these the client has been sent
 	held    int           // bytes that the others come to
+	wants   int           // bytes that the next ones are expected to come to, if they have to pass the exit first
 	long    bool          // the next takes long
 
 	// What readShort and View tell each other, kept so that a read needs no
@@ -114,6 +115,7 @@ func (r *run) flush() {
 	if len(r.items) == 0 {
 		return
 	}
+	r.s.keepPace(0)
 	items := r.items
 	switch {
 	case r.write && r.reads:
@@ -135,6 +137,7 @@ func (r *run) emit(items []item) {
 		items[i] = item{}
 	}
 	r.items, r.write, r.reads = items[:0], false, false
+	r.s.depart()
 	r.s.tellInvalidations()
 }
 
@@ -149,18 +152,18 @@ func (r *run) emitOne(it *item) {
 }
 
 // mostHeld is after how many bytes of replies to the reads of a pipeline the client
-// is sent them before the next is read: five hundred large ones together may be
-// more than there is memory.
-const mostHeld = 16 << 20
+// is sent them before the next is read. Until then nobody counts them, and each of
+// thousands of clients may have as much.
+const mostHeld = 256 << 10
 
-// relieve emits the replies that there are, which takes as long as the client does
-// to read those before them.
+// relieve emits the replies that there are, and returns when more may be made for the client.
 func (r *run) relieve(items []item) {
 	for ; r.emitted < r.done; r.emitted++ {
 		r.emitOne(&items[r.emitted])
 		items[r.emitted] = item{reply: noReply}
 	}
-	r.held = 0
+	r.s.keepPace(r.wants)
+	r.held, r.wants = 0, 0
 }
 
 // propose sends all writes in one call.
@@ -290,7 +293,7 @@ func (r *run) readHere(items []item, patient bool) (all bool) {
 		r.s.remember(items)
 	}
 	for r.done < len(items) {
-		if r.held > mostHeld {
+		if r.held > mostHeld || r.wants > 0 {
 			r.relieve(items)
 			if r.s.broken {
 				answerAll(items[r.done:], noReply)
@@ -300,7 +303,7 @@ func (r *run) readHere(items []item, patient bool) (all bool) {
 		n, err := 0, error(nil)
 		if !r.long {
 			n, err = r.readShort(items[r.done:])
-			r.long = err == nil && n == 0
+			r.long = err == nil && n == 0 && r.wants == 0
 		}
 		if r.long && patient {
 			n, err = 1, r.readLong(items[r.done:])
@@ -449,8 +452,15 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 		if !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
 			return nil
 		}
+		size := it.reply.Size()
+		if r.held+size >= fewReplies {
+			if expected := max(size, min(size*(len(r.reading)-r.ran), mostHeld)); !r.s.tryExit(expected) {
+				it.reply, r.wants = command.Reply{}, expected
+				return nil
+			}
+		}
 		r.s.countLookups(tx, it, found)
-		r.held += it.reply.Size()
+		r.held += size
 	}
 	return nil
 }
@@ -458,7 +468,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 // readLong runs the first of items without holding up writers. If it may have to wait for
 // the disk, it does so for the next ones as well.
 func (r *run) readLong(items []item) error {
-	return r.s.server.store.WalkInLine(r.s.awaitSeat, func(tx *keyspace.Tx) error {
+	return r.s.walk(items[:1], func(tx *keyspace.Tx) error {
 		if tx.Cold() {
 			load(tx, items[:min(len(items), viewReads)])
 		}
@@ -467,27 +477,6 @@ func (r *run) readLong(items []item) error {
 		r.held += it.reply.Size()
 		return nil
 	})
-}
-
-// awaitSeat waits behind others who read much, for as long as the client does: one that has
-// given up and asks again would make the line longer each time.
-func (s *session) awaitSeat(seat chan<- struct{}) error {
-	var hangup <-chan struct{}
-	if s.unblock.Load() == nil { // else await watches, and there can be one only
-		var stop func()
-		hangup, stop = s.guard.watchHangup()
-		defer stop()
-	}
-	select {
-	case seat <- struct{}{}:
-		return nil
-	case <-s.server.stop:
-		return command.ErrClosing
-	case <-hangup:
-	case <-s.guard.ended:
-	}
-	s.end()
-	return errConnClosed
 }
 
 // load waits for the disk for all of some reads together.

@@ -31,6 +31,7 @@ type Server struct {
 	failures failures
 	backlog  *backlog
 	gate     *gate
+	exit     *gate // of replies
 	rates    rates
 	memory   memoryPeak
 	paused   pause
@@ -106,7 +107,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
-	s.gate = newGate(config.LongBytes, &s.stats)
+	s.gate, s.exit = newGate(config.LongBytes, &s.stats), newGate(0, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.memory.atStart = readMemory().heap

@@ -40,13 +40,14 @@ type session struct {
 	localReads bool                    // READONLY: reads need not see what other nodes committed
 	replies    replyMode
 	tx         transaction
-	out        []byte  // replies not yet pushed
-	told       hearers // of what it has published just now
-	lane       *lane   // of the event loop that serves it now; nil: none does
-	turn       *turn   // what it has to say goes out at the end of this; nil: at once
-	broken     bool    // the connection is lost or about to end
-	leaderless bool    // a command of this batch has waited for the group in vain
-	unsettled  bool    // nobody knows what became of its last write
+	out        []byte    // replies not yet pushed
+	leaving    departure // replies that are being made, or about to be emitted
+	told       hearers   // of what it has published just now
+	lane       *lane     // of the event loop that serves it now; nil: none does
+	turn       *turn     // what it has to say goes out at the end of this; nil: at once
+	broken     bool      // the connection is lost or about to end
+	leaderless bool      // a command of this batch has waited for the group in vain
+	unsettled  bool      // nobody knows what became of its last write
 	run        run
 	tried      time.Duration // that a command which waits has been carried out for
 	waited     time.Duration // of the local command under way: for the group
@@ -130,6 +131,7 @@ func (s *session) answer() {
 	s.tell()
 	s.run.flush()
 	s.pushReplies()
+	s.depart()
 	s.sendInvalidations()
 	s.serving.Store(false)
 }
@@ -168,6 +170,7 @@ func (s *session) pushReplies() {
 		putBuffer(out)
 		return
 	}
+	s.leaving.bytes += len(out)
 	if err := s.guard.push(out, s.turn); err != nil {
 		s.broken = true
 	}
@@ -186,6 +189,7 @@ func (s *session) fail(text string) {
 	s.run.items = nil
 	s.out = wire.AppendLine(s.out, '-', []byte(text))
 	s.pushReplies()
+	s.depart()
 	s.end()
 }
 

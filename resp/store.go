@@ -41,8 +41,9 @@ type Store interface {
 	// Walk runs fn on the state at one instant and holds up no writer. fn must wait for nothing.
 	Walk(fn func(tx *keyspace.Tx) error) error
 	// WalkInLine is Walk for an fn that can begin again. In a crowd of long reads fn is ended,
-	// await has to send to seat or give up, once or more, and fn is called a second time.
-	WalkInLine(await func(seat chan<- struct{}) error, fn func(tx *keyspace.Tx) error) error
+	// await has to send to seat or give up, once or more, and fn is called a second time. If it
+	// succeeds, then is called: that may wait, and others who read much wait for it.
+	WalkInLine(await func(seat chan<- struct{}) error, fn func(tx *keyspace.Tx) error, then func()) error
 	// Watch calls fn after each change with the keys that got entries, or nil
 	// if any may have. fn must not block.
 	Watch(fn func(touched []string)) (cancel func())

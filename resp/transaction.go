@@ -286,6 +286,7 @@ func (s *session) execStore(tx *transaction) error {
 		}
 		write = write || it.writes()
 	}
+	s.keepPace(0)
 	if write {
 		return s.execWrites(tx)
 	}
@@ -383,7 +384,7 @@ func (s *session) execReads(tx *transaction) error {
 		})
 	}
 	if !done && err == nil {
-		err = s.server.store.WalkInLine(s.awaitSeat, func(view *keyspace.Tx) error {
+		err = s.walk(tx.queue, func(view *keyspace.Tx) error {
 			found, err := s.readTogether(view, tx)
 			s.countTogether(view, tx, found)
 			return err

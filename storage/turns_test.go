@@ -174,7 +174,8 @@ func TestAReaderInLineBeginsAgain(t *testing.T) {
 			for range cap(seats) {
 				seats <- struct{}{}
 			}
-			var first *Snapshot
+			var first, last *Snapshot
+			var seated bool
 			var read []uint64
 			err := db.WalkInLine(func(seat chan<- struct{}) error {
 				if !first.closed || len(db.turns.taken) > 0 {
@@ -198,9 +199,16 @@ func TestAReaderInLineBeginsAgain(t *testing.T) {
 					s.turn.stays = time.Millisecond
 				}
 				r.Get([]byte("large"))
-				read = append(read, st.Index)
+				read, last = append(read, st.Index), r.(*Snapshot)
 				return nil
+			}, func() {
+				if seated = len(seats) == 1; !last.closed || len(db.turns.taken) > 0 {
+					t.Error("he has still his snapshot, or his turn")
+				}
 			})
+			if seated != (givesUp == nil) {
+				t.Errorf("with what he has read he keeps his seat: %t", seated)
+			}
 			if err != givesUp || givesUp == nil && !slices.Equal(read, []uint64{2}) || givesUp != nil && read != nil {
 				t.Errorf("without seat %d he has read the states %v, and is told %v; want %v", level, read, err, givesUp)
 			}
@@ -220,7 +228,7 @@ func TestAReaderWhoIsTooSlowByHimselfDoesNotBeginAgain(t *testing.T) {
 		r.(*Snapshot).deadline = time.Time{}
 		r.Get([]byte("large"))
 		return nil
-	})
+	}, nil)
 	if !errors.Is(err, ErrExpired) || calls != 1 {
 		t.Errorf("he has begun %d times, and is told %v", calls, err)
 	}

@@ -324,16 +324,22 @@ func (db *DB) Walk(fn func(Reader, State) error) error {
 // WalkInLine is Walk for an fn that can begin again. Where so many read much that fn has waited
 // for them for a sixth of its lifetime, it is ended; await waits on, for as long as it likes, and
 // fn is called a second time, with a newer Snapshot. An error of await is returned.
-func (db *DB) WalkInLine(await AwaitSeat, fn func(Reader, State) error) error {
+//
+// If fn succeeds, then is called, without a Snapshot but in fn's place among those who read much. It
+// may wait until there is room for what was read.
+func (db *DB) WalkInLine(await AwaitSeat, fn func(Reader, State) error, then func()) error {
 	t := turn{of: &db.turns, stays: db.opt.ReaderLifetime / 6}
 	defer t.end()
-	if err := db.walk(&t, fn); !t.crowded {
-		return err
+	err := db.walk(&t, fn)
+	if t.crowded {
+		if err = t.sit(await); err == nil {
+			err = db.walk(&t, fn)
+		}
 	}
-	if err := t.sit(await); err != nil {
-		return err
+	if err == nil {
+		then()
 	}
-	return db.walk(&t, fn)
+	return err
 }
 
 // walk calls fn once, and leaves the reader the seats that he has come to have.

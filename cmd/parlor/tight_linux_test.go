@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"slices"
@@ -14,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // tightLoad is one that would take gigabytes if nothing held it back.
@@ -23,6 +28,7 @@ type tightLoad struct {
 	pipeline int
 	before   func(t *testing.T, c *rawClient) // nil: nothing
 	command  func(client, i int) []string
+	line     int // bytes a second that all clients read together; 0: any
 	// follower does something to one, again and again while the load lasts; nil: nothing.
 	follower func(p *os.Process, lasts time.Duration)
 }
@@ -42,6 +48,13 @@ func tightLoads() []tightLoad {
 			}
 		}
 	}
+	value := func(bytes int) func(*testing.T, *rawClient) {
+		return func(t *testing.T, c *rawClient) {
+			c.send("SET", "source", huge[:bytes])
+			c.flush(t, 1)
+		}
+	}
+	const gigabit = 125_000_000
 	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
 	union := func(client, _ int) []string { return []string{"ZUNIONSTORE", fmt.Sprint("to", client), "1", "source"} }
 	set := func(keys int, value string) func(client, i int) []string {
@@ -77,6 +90,8 @@ func tightLoads() []tightLoad {
 			return []string{"SET", strconv.Itoa(client%10*1000 + i%1000), mb[:10<<10]}
 		}},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
+		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
+		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
 		}},
@@ -145,6 +160,17 @@ func watchUnread(t *testing.T, addr string) *atomic.Int64 {
 	return &most
 }
 
+// sharedLine reads no faster than a line that others use too.
+type sharedLine struct {
+	from io.Reader
+	line *rate.Limiter
+}
+
+func (s sharedLine) Read(b []byte) (int, error) {
+	n, err := s.from.Read(b[:min(len(b), 64<<10)])
+	return n, cmp.Or(err, s.line.WaitN(context.Background(), n))
+}
+
 // run says how many commands were carried out, and how many not.
 func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Duration) (done, refused int64) {
 	if l.before != nil {
@@ -161,10 +187,14 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 			l.follower(p, lasts)
 		}
 	})
+	line := rate.NewLimiter(rate.Limit(l.line), 1<<20)
 	for client := range l.clients {
 		all.Go(func() {
 			c := dialRaw(t, leader.resp)
 			defer c.close()
+			if l.line > 0 {
+				c.r = bufio.NewReader(sharedLine{c.r, line})
+			}
 			for i, lost := 0, false; !lost && ctx.Err() == nil; {
 				for range l.pipeline {
 					c.send(l.command(client, i)...)

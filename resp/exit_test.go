@@ -1,0 +1,243 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
+
+// crowdedStore has every long read wait in line, until the test takes from seat.
+type crowdedStore struct {
+	*fakeStore
+	seat    chan struct{}
+	waiting atomic.Int32
+}
+
+func (s *crowdedStore) WalkInLine(await func(chan<- struct{}) error, fn func(*keyspace.Tx) error, then func()) error {
+	s.waiting.Add(1)
+	err := await(s.seat)
+	if s.waiting.Add(-1); err != nil {
+		return err
+	}
+	return s.fakeStore.WalkInLine(nil, fn, then)
+}
+
+func TestALongReadWaitsInLineForAsLongAsItsClient(t *testing.T) {
+	store := &crowdedStore{fakeStore: newFakeStore(), seat: make(chan struct{})}
+	srv := startServer(t, Config{}, store)
+	admin := dial(t, srv.Addr())
+	admin.do("SETRANGE", "large", "2000000", "v")
+	waiting := func(n int32) {
+		t.Helper()
+		waitFor(t, "a line of "+strconv.Itoa(int(n)), func() bool { return store.waiting.Load() == n })
+	}
+	inLine := func(commands string) *testClient {
+		t.Helper()
+		c := dial(t, srv.Addr())
+		c.want("+OK", "CLIENT", "SETNAME", "reader")
+		c.write(commands)
+		waiting(1)
+		return c
+	}
+	answered := func(c *testClient, replies ...string) {
+		t.Helper()
+		for _, want := range replies {
+			if got := c.read(); !strings.HasPrefix(got, want) {
+				t.Errorf("the reader gets %.80s, want %s", got, want)
+			}
+		}
+	}
+	read := frame("BITCOUNT", "large")
+
+	t.Log("he is served when it is his turn, and so is what he has sent meanwhile")
+	c := inLine(read)
+	c.write(frame("ECHO", "later"))
+	<-store.seat
+	answered(c, ":5", `"later"`)
+	c.want("+PONG", "PING")
+
+	t.Log("so is a transaction")
+	c = inLine(frame("MULTI") + read + frame("EXEC"))
+	<-store.seat
+	answered(c, "+OK", "+QUEUED", "[:5]")
+
+	t.Log("and a call that blocks")
+	c = dial(t, srv.Addr())
+	c.write(frame("XREAD", "BLOCK", "0", "STREAMS", "s", "0"))
+	waitFor(t, "the call to block", func() bool { return srv.Stats().Blocked.Load() == 1 })
+	admin.do("XADD", "s", "1-1", "f", strings.Repeat("v", 2<<20))
+	waiting(1)
+	c.write(frame("ECHO", "later"))
+	<-store.seat
+	answered(c, `[["s" [["1-1"`, `"later"`)
+
+	t.Log("who has left does not keep his place")
+	_ = inLine(read).conn.Close()
+	waiting(0)
+
+	t.Log("nor who is thrown out")
+	inLine(read)
+	admin.do("CLIENT", "KILL", "TYPE", "normal")
+	waiting(0)
+
+	t.Log("a node that stops does not wait for the line")
+	c = inLine(read)
+	closed := make(chan error, 1)
+	go func() { closed <- srv.Close(context.Background()) }()
+	answered(c, "-CLUSTERDOWN the node is stopping")
+	_, _ = c.conn.Close(), admin.conn.Close()
+	if err := <-closed; err != nil {
+		t.Error(err)
+	}
+}
+
+// Together they ask for several times what clients may use, and for a while the network takes
+// nothing. Nobody is ended, and short replies go on.
+func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
+	t.Parallel()
+	const clients, each = 6, 2 * moreThanSocketsHold
+	get := frame("GET", "k")
+	for name, asks := range map[string]struct {
+		size    int // of the value
+		command string
+		before  string // in its answer
+		apart   bool   // each command comes by itself
+	}{
+		"long values":               {size: each / 4, command: get},
+		"values in a pipeline":      {size: 100_000, command: get},
+		"short ones in a pipeline":  {size: 8000, command: get},
+		"short ones, one at a time": {size: 16000, command: get, apart: true},
+		"long transactions":         {size: each / 4, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
+		"short transactions":        {size: 100_000, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
+		"writes, one at a time":     {size: 100_000, command: frame("GETEX", "k", "EX", "1000"), apart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			srv := startServer(t, Config{ClientMemory: 3 * each / 2}, newFakeStore())
+			neverLook(srv)
+			admin, value := dial(t, srv.Addr()), strings.Repeat("v", asks.size)
+			admin.do("SET", "k", value)
+			admin.do("SET", "short", "v")
+			times := each / asks.size
+			var crowd []*testClient
+			for range clients {
+				c := dialNarrow(t, srv.Addr())
+				crowd = append(crowd, c)
+				sent := 0
+				for answered := asks.apart; answered && sent < times; sent++ {
+					done := srv.Stats().Commands.Load()
+					c.write(asks.command)
+					answered = false // then he is held back, or the machine is busy and the test shows less
+					for end := time.Now().Add(50 * time.Millisecond); !answered && time.Now().Before(end); runtime.Gosched() {
+						answered = srv.Stats().Commands.Load() > done
+					}
+				}
+				c.offer(strings.Repeat(asks.command, times-sent))
+			}
+			waitFor(t, "most to be held back", func() bool { return srv.Stats().HeldBack.Load() >= clients-2 })
+			admin.want(`"v"`, "GET", "short")
+			want := []byte(asks.before + "$" + strconv.Itoa(asks.size) + "\r\n" + value + "\r\n")
+			var reading sync.WaitGroup
+			for _, c := range crowd {
+				reading.Go(func() {
+					got := make([]byte, len(want))
+					for i := range times {
+						_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute))
+						if _, err := io.ReadFull(c.r, got); err != nil || !bytes.Equal(got, want) {
+							t.Errorf("reply %d is %.40q: %v", i, got, err)
+							return
+						}
+					}
+				})
+			}
+			reading.Wait()
+		})
+	}
+}
+
+// Who asks for much while the exit is full waits with empty hands, and gets what is there then.
+func TestAReplyWithoutRoomIsMadeAgain(t *testing.T) {
+	t.Parallel()
+	const limit = 8 << 20
+	srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
+	neverLook(srv)
+	writer, reader := dial(t, srv.Addr()), dial(t, srv.Addr())
+	writer.do("MSET", "short", "v", "k", strings.Repeat("a", 100_000))
+	crowd := srv.exit.try(0, limit/exitShare)
+	srv.backlog.add(limit / exitShare)
+	reader.write(frame("GET", "short") + frame("GET", "k") + frame("GET", "short"))
+	if got := reader.read(); got != `"v"` {
+		t.Errorf("before he waits he gets %.20s", got)
+	}
+	awaitHeldBack(t, srv, 1)
+	writer.want("+OK", "SET", "k", "b")
+	srv.backlog.add(-limit / exitShare)
+	srv.exit.leave(crowd)
+	if got := reader.read() + reader.read(); got != `"b""v"` || srv.Stats().Hits.Load() != 3 {
+		t.Errorf("afterwards he gets %.20s, and %d keys are counted as found", got, srv.Stats().Hits.Load())
+	}
+}
+
+// Nor himself: some send all of a pipeline before they read.
+func TestWhoDoesNotReadHoldsNobodyUpAtTheExit(t *testing.T) {
+	t.Parallel()
+	srv := startServer(t, Config{ClientMemory: 32 << 20}, newFakeStore())
+	other, deaf := dial(t, srv.Addr()), dialNarrow(t, srv.Addr())
+	value := strings.Repeat("v", 7<<20)
+	other.do("SET", "k", value)
+	deaf.write(strings.Repeat(frame("GET", "k"), 3) + frame("SET", "sent", "all"))
+	waitFor(t, "all of the pipeline to be carried out", func() bool { return other.do("EXISTS", "sent") == ":1" })
+	for _, got := range []string{other.do("GET", "k"), deaf.read(), deaf.read(), deaf.read()} {
+		if len(got) < len(value) {
+			t.Errorf("a reply is %.40s", got)
+		}
+	}
+}
+
+// Replies that are written keep their room, however many wait for it.
+func TestTheExitSeesRepliesLeave(t *testing.T) {
+	t.Parallel()
+	here, there := net.Pipe()
+	defer there.Close()
+	var written, limit atomic.Int64
+	o, exit := newOutbox(here, time.Minute, &written, newBacklog(&limit)), newHandGate(4*gatePace)
+	go func() { _ = o.run() }() // until fail
+	depart := func(bytes int) {
+		t.Helper()
+		d := departure{exit: exit.gate, claim: exit.try(0, 1), bytes: bytes}
+		if err := o.push(make([]byte, bytes), 1<<30); err != nil {
+			t.Fatal(err)
+		}
+		o.carry(d)
+	}
+	for range 1024 {
+		depart(gatePace / 1024)
+	}
+	if o.mu.Lock(); len(o.departures) > gatePace/mostHeld {
+		t.Errorf("%d departures are kept for a megabyte", len(o.departures))
+	}
+	o.mu.Unlock()
+	depart(3 * gatePace)
+	next := exit.join(0, 2*gatePace)
+	if _, err := io.CopyN(io.Discard, there, 2*gatePace); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "what was read to be counted", func() bool { return o.waiting() == 2*gatePace })
+	if exit.period(); isClosed(next.in) {
+		t.Error("the next one is let in while replies leave at a good pace")
+	}
+	if o.drop(errConnClosed); !isClosed(next.in) {
+		t.Error("the next one is not let in when the client has gone")
+	}
+	exit.leave(next)
+	wantEmpty(t, exit.gate)
+}

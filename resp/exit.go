@@ -22,7 +22,10 @@ const (
 	fewReplies = 16 << 10
 	// exitShare is the part of maxmemory-clients that may be in the exit, and crowdShare how
 	// much of it waits in outboxes before the event loop leaves more than fewReplies to goroutines.
-	exitShare, crowdShare = 2, 8
+	exitShare, crowdShare = 3, 8
+	// exitPeriods is for how many gatePeriods replies may stand still. Sockets hold megabytes, and take
+	// more only when a third of that has been read.
+	exitPeriods = 5
 )
 
 // walk runs reads that take long, which fn may have to begin again, and returns when there is

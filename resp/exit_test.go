@@ -190,7 +190,7 @@ func TestAReplyWithoutRoomIsMadeAgain(t *testing.T) {
 // Nor himself: some send all of a pipeline before they read.
 func TestWhoDoesNotReadHoldsNobodyUpAtTheExit(t *testing.T) {
 	t.Parallel()
-	srv := startServer(t, Config{ClientMemory: 32 << 20}, newFakeStore())
+	srv := startServer(t, Config{ClientMemory: 16 << 20 * exitShare}, newFakeStore())
 	other, deaf := dial(t, srv.Addr()), dialNarrow(t, srv.Addr())
 	value := strings.Repeat("v", 7<<20)
 	other.do("SET", "k", value)

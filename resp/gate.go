@@ -30,7 +30,8 @@ const (
 // queueing; Demers, Keshav and Shenker, 1989).
 type gate struct {
 	width int
-	later func(look func()) // calls it after gatePeriod, but in tests
+	pace  int               // bytes in a period
+	later func(look func()) // calls it after a period, but in tests
 	stats *Stats
 
 	mu      sync.Mutex
@@ -53,9 +54,10 @@ type claim struct {
 	in      chan struct{} // closed when it is let in; nil: it has not waited
 }
 
-func newGate(width int, stats *Stats) *gate {
-	later := func(look func()) { time.AfterFunc(gatePeriod, look) }
-	return &gate{width: width, later: later, stats: stats, coming: map[*claim]struct{}{}}
+// newGate makes a gate that judges the pace over so many gatePeriods.
+func newGate(width, periods int, stats *Stats) *gate {
+	later := func(look func()) { time.AfterFunc(time.Duration(periods)*gatePeriod, look) }
+	return &gate{width: width, pace: periods * gatePace, later: later, stats: stats, coming: map[*claim]struct{}{}}
 }
 
 // try lets a command in if it need not wait; else it gives nil. It is told what progress is told.
@@ -150,7 +152,7 @@ func (g *gate) look() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for c := range g.coming {
-		if c.tried && !c.slow && g.came < gatePace {
+		if c.tried && !c.slow && g.came < g.pace {
 			g.count(c, c.bytes, true)
 			c.slowAt = c.arrived
 		}

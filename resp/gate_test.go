@@ -19,7 +19,7 @@ type handGate struct {
 }
 
 func newHandGate(width int) *handGate {
-	h := &handGate{gate: newGate(width, &Stats{})}
+	h := &handGate{gate: newGate(width, 1, &Stats{})}
 	h.later = func(look func()) { h.next = look }
 	return h
 }
@@ -292,7 +292,7 @@ func TestSlowClientsAreJudgedTogether(t *testing.T) {
 
 func TestTheGateLetsAllThroughAndNeverTooMuch(t *testing.T) {
 	const width = 1000
-	g := newGate(width, &Stats{})
+	g := newGate(width, 1, &Stats{})
 	g.later = func(func()) {}
 	gone := make(chan struct{})
 	close(gone)

@@ -107,7 +107,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
-	s.gate, s.exit = newGate(config.LongBytes, &s.stats), newGate(0, &s.stats)
+	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.memory.atStart = readMemory().heap

@@ -182,6 +182,7 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 	defer cancel()
 	var all sync.WaitGroup
 	var good, bad atomic.Int64
+	var told sync.Map // the codes of errors
 	all.Go(func() {
 		for p, _ := follower.process(); l.follower != nil && ctx.Err() == nil; {
 			l.follower(p, lasts)
@@ -203,6 +204,9 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 				for _, r := range c.flush(t, l.pipeline) {
 					if lost = bytes.HasPrefix(r, []byte("-LOST")); r[0] == '-' {
 						bad.Add(1)
+						if _, again := told.LoadOrStore(string(bytes.Fields(r)[0]), true); !again {
+							t.Logf("a client is told %s", bytes.TrimSpace(r))
+						}
 					} else {
 						good.Add(1)
 					}

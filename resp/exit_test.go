@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -101,6 +100,24 @@ func TestALongReadWaitsInLineForAsLongAsItsClient(t *testing.T) {
 	}
 }
 
+// offerApart sends a command again and again, each time when the server is through with the one before.
+func (c *testClient) offerApart(srv *Server, command string, times int) {
+	id, err := strconv.ParseInt(c.do("CLIENT", "ID")[1:], 10, 64)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	s, ctx := srv.session(id), c.t.Context()
+	go func() {
+		for range times {
+			before := s.lastUsed.Load()
+			_, _ = io.WriteString(c.conn, command) // who reads the reply notices
+			for ctx.Err() == nil && (s.lastUsed.Load() == before || s.serving.Load()) {
+				time.Sleep(50 * time.Microsecond) // between two looks
+			}
+		}
+	}()
+}
+
 // Together they ask for several times what clients may use, and for a while the network takes
 // nothing. Nobody is ended, and short replies go on.
 func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
@@ -132,16 +149,11 @@ func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
 			for range clients {
 				c := dialNarrow(t, srv.Addr())
 				crowd = append(crowd, c)
-				sent := 0
-				for answered := asks.apart; answered && sent < times; sent++ {
-					done := srv.Stats().Commands.Load()
-					c.write(asks.command)
-					answered = false // then he is held back, or the machine is busy and the test shows less
-					for end := time.Now().Add(50 * time.Millisecond); !answered && time.Now().Before(end); runtime.Gosched() {
-						answered = srv.Stats().Commands.Load() > done
-					}
+				if asks.apart {
+					c.offerApart(srv, asks.command, times)
+				} else {
+					c.offer(strings.Repeat(asks.command, times))
 				}
-				c.offer(strings.Repeat(asks.command, times-sent))
 			}
 			waitFor(t, "most to be held back", func() bool { return srv.Stats().HeldBack.Load() >= clients-2 })
 			admin.want(`"v"`, "GET", "short")

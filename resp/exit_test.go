@@ -199,7 +199,7 @@ func TestAReplyWithoutRoomIsMadeAgain(t *testing.T) {
 	}
 }
 
-// Nor himself: some send all of a pipeline before they read.
+// Who does not read holds up neither others nor himself: some send all of a pipeline before they read.
 func TestWhoDoesNotReadHoldsNobodyUpAtTheExit(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t, Config{ClientMemory: 16 << 20 * exitShare}, newFakeStore())

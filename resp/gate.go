@@ -17,6 +17,9 @@ const (
 	// Those who are in hold nobody up if less than gatePace bytes come from all of them in gatePeriod.
 	gatePeriod = 200 * time.Millisecond
 	gatePace   = 1 << 20
+	// Those who are slow keep what they have sent. For each gate's width of that the others are
+	// judged over gatePatience periods more, up to twice that many.
+	gatePatience = 25
 	// heldBackBuffer is how many bytes the system is to take from a client that has been held back: what
 	// Linux begins with. Left to itself it comes to take whole commands, which count against a container's memory too.
 	heldBackBuffer = 64 << 10
@@ -29,10 +32,10 @@ const (
 // 10 MB: they are let in in the order in which they would be through if all were read side by side (fair
 // queueing; Demers, Keshav and Shenker, 1989).
 type gate struct {
-	width int
-	pace  int               // bytes in a period
-	later func(look func()) // calls it after a period, but in tests
-	stats *Stats
+	width   int
+	periods int                            // over which the pace is judged at least
+	later   func(periods int, look func()) // calls it after so many, but in tests
+	stats   *Stats
 
 	mu      sync.Mutex
 	taken   int                 // by the claims that are let in and not slow
@@ -40,7 +43,7 @@ type gate struct {
 	waiting []*claim            // by due
 	shared  int64               // bytes that one who had always waited would have had so far
 	came    int                 // bytes since watch
-	looking bool                // look is going to be called
+	pace    int                 // bytes that have to come until look; 0: it is not going to be called
 }
 
 // claim is a long command's place at the gate. Its fields are guarded by the gate.
@@ -56,8 +59,8 @@ type claim struct {
 
 // newGate makes a gate that judges the pace over so many gatePeriods.
 func newGate(width, periods int, stats *Stats) *gate {
-	later := func(look func()) { time.AfterFunc(time.Duration(periods)*gatePeriod, look) }
-	return &gate{width: width, pace: periods * gatePace, later: later, stats: stats, coming: map[*claim]struct{}{}}
+	later := func(periods int, look func()) { time.AfterFunc(time.Duration(periods)*gatePeriod, look) }
+	return &gate{width: width, periods: periods, later: later, stats: stats, coming: map[*claim]struct{}{}}
 }
 
 // try lets a command in if it need not wait; else it gives nil. It is told what progress is told.
@@ -157,7 +160,7 @@ func (g *gate) look() {
 			c.slowAt = c.arrived
 		}
 	}
-	g.looking = false
+	g.pace = 0
 	g.advance()
 }
 
@@ -188,16 +191,21 @@ func (g *gate) advance() {
 		g.letIn(c)
 		close(c.in)
 	}
-	if len(g.waiting) > 0 && !g.looking {
+	if len(g.waiting) > 0 && g.pace == 0 {
 		g.watch()
 	}
 }
 
-// watch begins the period that the next look is about.
+// watch begins the time that the next look is about. If a program with many connections stands still, each of them
+// that is let in brings what its socket holds, and stops. At a steady rate they would soon have to be evicted.
 func (g *gate) watch() {
+	stuck := 0
 	for c := range g.coming {
-		c.tried = true
+		if c.tried = true; c.slow {
+			stuck += c.arrived
+		}
 	}
-	g.came, g.looking = 0, true
-	g.later(g.look)
+	periods := g.periods + min(stuck/(g.width/gatePatience+1), 2*gatePatience)
+	g.came, g.pace = 0, periods*gatePace
+	g.later(periods, g.look)
 }

@@ -16,19 +16,19 @@ import (
 type handGate struct {
 	*gate
 	next func()
+	left int // periods until next
 }
 
 func newHandGate(width int) *handGate {
 	h := &handGate{gate: newGate(width, 1, &Stats{})}
-	h.later = func(look func()) { h.next = look }
+	h.later = func(periods int, look func()) { h.next, h.left = look, periods }
 	return h
 }
 
 // period lets one pass.
 func (h *handGate) period() {
-	if look := h.next; look != nil {
-		h.next = nil
-		look()
+	if h.left--; h.left == 0 {
+		h.next()
 	}
 }
 
@@ -36,7 +36,7 @@ func (h *handGate) period() {
 func neverLook(srv *Server) {
 	for _, g := range []*gate{srv.gate, srv.exit} {
 		g.mu.Lock()
-		g.later = func(func()) {}
+		g.later = func(int, func()) {}
 		g.mu.Unlock()
 	}
 }
@@ -284,16 +284,46 @@ func TestSlowClientsAreJudgedTogether(t *testing.T) {
 		g.complete(c, size)
 	}
 	late := g.join(0, size)
-	g.period()
-	if g.period(); isClosed(late.in) {
+	for range 4 * gatePatience {
+		g.period()
+	}
+	if isClosed(late.in) {
 		t.Error("commands that wait for the store take no room")
+	}
+}
+
+// A program stands still while each of its connections has a quarter of a command on the way.
+func TestACrowdThatStandsStillIsLetInEverMoreSlowly(t *testing.T) {
+	const size, width = 16 << 20, 64 << 20
+	g := newHandGate(width)
+	var crowd []*claim
+	for range 200 {
+		crowd = append(crowd, g.join(0, size))
+	}
+	sent := 0
+	pass := func(d time.Duration) {
+		for range d / gatePeriod {
+			for ; isClosed(crowd[0].in); crowd = crowd[1:] {
+				g.progress(crowd[0], size/4, size)
+				sent += size / 4
+			}
+			g.period()
+		}
+	}
+	if pass(30 * time.Second); sent > 2*width {
+		t.Errorf("after half a minute %d MB of them are in memory", sent>>20)
+	}
+	pass(time.Minute)
+	other := g.join(0, size/16)
+	if pass(4 * gatePatience * gatePeriod); !isClosed(other.in) {
+		t.Error("they keep the gate")
 	}
 }
 
 func TestTheGateLetsAllThroughAndNeverTooMuch(t *testing.T) {
 	const width = 1000
 	g := newGate(width, 1, &Stats{})
-	g.later = func(func()) {}
+	g.later = func(int, func()) {}
 	gone := make(chan struct{})
 	close(gone)
 	var mu sync.Mutex

@@ -459,7 +459,7 @@ func TestTimeToLogInBeginsAnewAfterReset(t *testing.T) {
 	defer there.Close()
 	config := Config{}.withDefaults()
 	live := newSettings(&config)
-	g := newGuardConn(here, &config, live, &Stats{}, newBacklog(&live.clientMemory), nil)
+	g := newGuardConn(here, &config, live, &Stats{}, newBacklog(&live.clientMemory), nil, nil)
 	defer g.kill()
 	late := func() bool {
 		if err := g.setReadDeadline(); err != nil {

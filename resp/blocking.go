@@ -81,12 +81,14 @@ const maxBlock = 100 * 365 * 24 * time.Hour
 func (s *session) runBlocking(e *entry, args [][]byte) {
 	s.tried = 0
 	reply := s.block(e, args)
+	s.leaveLine()
 	if isClosing(reply) { // as with Redis: who loses a connection comes again, who is told an error may not
 		s.end()
 		reply = noReply
 	}
 	s.note(e, args, s.tried, reply)
 	s.emitAlone(reply)
+	s.depart()
 }
 
 func (s *session) block(e *entry, args [][]byte) command.Reply {
@@ -189,6 +191,7 @@ func (s *session) await(b blockedCall) command.Reply {
 	}
 
 	s.pushReplies() // what was answered before must not wait with this command
+	s.depart()
 	s.sendInvalidations()
 	defer s.holdInvalidations()
 	var timeout <-chan time.Time
@@ -229,7 +232,11 @@ func (s *session) await(b blockedCall) command.Reply {
 			if reply := b.look(err); !reply.IsNull() {
 				return reply
 			}
+			s.depart()
 			s.sendInvalidations()
+		case <-s.exitTurn():
+			s.enterExit()
+			b.w.wake()
 		case <-b.again:
 			b.w.wake()
 		case <-timeout:
@@ -317,7 +324,7 @@ func (s *session) attempt(e *entry, args [][]byte) command.Reply {
 	if !e.spec.Is(command.Write) {
 		s.run.readHere(items, true)
 	} else if !s.run.inVain(items, nil) {
-		s.run.propose(items)
+		s.proposeIfRoom(items, nil)
 	}
 	s.tried += items[0].took
 	return items[0].reply

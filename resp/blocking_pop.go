@@ -118,7 +118,7 @@ func (s *session) popSeen(e *entry, args [][]byte, w *waiter) command.Reply {
 
 // remove sends a removal to the log. Null: there was nothing any more.
 func (s *session) remove(w *waiter, items []item) command.Reply {
-	s.run.proposeThen(items, func() { s.server.hub.removing(w) })
+	s.proposeIfRoom(items, func() { s.server.hub.removing(w) })
 	s.tried += items[0].took
 	reply := items[0].reply
 	if reply.IsNull() || happenedNot(reply) {

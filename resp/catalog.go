@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync/atomic"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -45,6 +46,9 @@ type entry struct {
 	tips []string
 	// pop is how the command removes elements, if it waits for them.
 	pop *popForm
+	// answers says which calls of a write answer with data, and answered how many bytes they have of late.
+	answers  answerForm
+	answered atomic.Int64
 
 	calls callStats
 }
@@ -101,7 +105,7 @@ func (c *catalog) add(e *entry) {
 }
 
 func newStoreEntry(spec *command.Spec) *entry {
-	return &entry{
+	e := &entry{
 		spec:     spec,
 		lower:    strings.ToLower(spec.Name),
 		secret:   spec.Prepare != nil,
@@ -109,7 +113,10 @@ func newStoreEntry(spec *command.Spec) *entry {
 		movable:  movableKeys(spec.Name),
 		blocks:   blockingForm(spec),
 		pop:      popFormOf(spec.Name),
+		answers:  answerFormOf(spec.Name),
 	}
+	e.answered.Store(firstOfCommand)
+	return e
 }
 
 func newLocalEntry(l *local, container *entry) *entry {

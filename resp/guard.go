@@ -20,9 +20,6 @@ const ticket = "*1\r\n$1\r\n.\r\n"
 const (
 	minReadBuffer = 4 << 10
 	maxReadBuffer = 64 << 10
-	// maxBatch is how many commands are handed over at once: as many as one
-	// log entry may hold.
-	maxBatch = 512
 )
 
 // longAgo is a deadline that interrupts a read.
@@ -36,14 +33,15 @@ var longAgo = time.Unix(1, 0)
 // that has let it rest, except stopReading, kill and Close, which any may call.
 type guardConn struct {
 	net.Conn
-	config *Config
-	live   *settings
-	stats  *Stats
-	gate   *gate
-	socket *eventloop.Conn // nil: Conn is not one, and so never rests
-	handed chan struct{}   // capacity 1: the goroutine is to serve the connection again
-	out    *outbox
-	ended  chan struct{} // closed when the socket is
+	config  *Config
+	live    *settings
+	stats   *Stats
+	gate    *gate
+	batches *longBatches
+	socket  *eventloop.Conn // nil: Conn is not one, and so never rests
+	handed  chan struct{}   // capacity 1: the goroutine is to serve the connection again
+	out     *outbox
+	ended   chan struct{} // closed when the socket is
 
 	parser   wire.Parser
 	buf      []byte
@@ -65,21 +63,23 @@ type guardConn struct {
 	unknown       time.Time   // since when the client has to log in
 	patient       bool        // idleness is no reason to end: the client listens
 	hurried       bool        // who serves must not wait: the event loop does
+	long          bool        // the batch counts among the long ones
 	begun         bool        // the batch is collected in the session, to be carried out
 	ending        atomic.Bool // no more input is wanted
 	lingers       atomic.Bool // wait, at the end, until the client has read what it was sent
 	closeOnce     sync.Once
 }
 
-func newGuardConn(conn net.Conn, config *Config, live *settings, stats *Stats, waiting *backlog, gate *gate) *guardConn {
+func newGuardConn(conn net.Conn, config *Config, live *settings, stats *Stats, waiting *backlog, gate *gate, batches *longBatches) *guardConn {
 	g := &guardConn{
-		Conn:   conn,
-		config: config,
-		live:   live,
-		stats:  stats,
-		gate:   gate,
-		out:    newOutbox(conn, config.WriteTimeout, &stats.BytesOut, waiting),
-		ended:  make(chan struct{}),
+		Conn:    conn,
+		config:  config,
+		live:    live,
+		stats:   stats,
+		gate:    gate,
+		batches: batches,
+		out:     newOutbox(conn, config.WriteTimeout, &stats.BytesOut, waiting),
+		ended:   make(chan struct{}),
 	}
 	g.resize(minReadBuffer)
 	if socket, ok := conn.(*eventloop.Conn); ok {
@@ -126,7 +126,7 @@ func (g *guardConn) take() [][][]byte {
 
 // reuse takes a batch back that was served, for the memory of its list.
 func (g *guardConn) reuse(batch [][][]byte) {
-	if cap(batch) <= viewReads {
+	if cap(batch) <= shortBatch {
 		clear(batch)
 		g.spare = batch[:0]
 	}
@@ -187,15 +187,9 @@ func (g *guardConn) refuse() error {
 	return io.EOF
 }
 
-// parseBuffered moves complete commands from the buffer to the batch. Before
-// authentication it moves one at a time: the next may be subject to other
-// limits.
+// parseBuffered moves complete commands from the buffer to the batch.
 func (g *guardConn) parseBuffered() {
-	limit := maxBatch
-	if !g.authenticated {
-		limit = 1
-	}
-	for len(g.batch) < limit {
+	for g.mayGrow() {
 		args, n, err := g.parser.Parse(g.buf[g.r:g.w])
 		g.r += n
 		if err != nil {

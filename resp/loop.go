@@ -81,7 +81,7 @@ func (s *session) step() (next step) {
 	if len(g.batch) == 0 && g.failure == nil {
 		return s.stepInput()
 	}
-	if g.failure != nil || len(g.batch) > viewReads {
+	if g.failure != nil || len(g.batch) > shortBatch {
 		return stepHand
 	}
 	way := s.way(g.batch)
@@ -196,7 +196,7 @@ func (s *session) start() step {
 		s.answer()
 		return stepMore
 	}
-	if s.run.reads && s.run.light(s.run.items) < len(s.run.items) {
+	if s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items) < len(s.run.items) {
 		return s.leave()
 	}
 	if s.run.seemVain(s.run.items) {

@@ -153,13 +153,18 @@ func (s *session) transactionRides() bool {
 	return writes
 }
 
-// inParts carries out reads and writes in as few steps as they allow.
+// inParts carries out writes, and the reads among them, in as few steps as they allow.
 func (r *run) inParts(items []item) {
-	for rest := items; len(rest) > 0; {
-		n, write := r.nextPart(rest)
+	for rest, mixed := items, r.reads; len(rest) > 0; {
+		n, write := r.affordable(rest), true
+		if mixed {
+			n, write = r.nextPart(rest[:n])
+		}
 		if write {
+			r.s.awaitRoomFor(rest[:n])
 			r.propose(rest[:n])
 		} else {
+			r.s.keepPace(0)
 			r.read(rest[:n])
 		}
 		r.emit(rest[:n])

@@ -38,6 +38,8 @@ type run struct {
 	wants   int           // bytes that the next ones are expected to come to, if they have to pass the exit first
 	long    bool          // the next takes long
 
+	answered int // bytes that a write has answered with data, of late
+
 	// What readShort and View tell each other, kept so that a read needs no
 	// memory for it.
 	reading []item
@@ -115,18 +117,13 @@ func (r *run) flush() {
 	if len(r.items) == 0 {
 		return
 	}
-	r.s.keepPace(0)
-	items := r.items
-	switch {
-	case r.write && r.reads:
-		r.inParts(items)
+	if r.write {
+		r.inParts(r.items)
 		return
-	case r.write:
-		r.propose(items)
-	default:
-		r.read(items)
 	}
-	r.emit(items)
+	r.s.keepPace(0)
+	r.read(r.items)
+	r.emit(r.items)
 }
 
 // emit emits the replies of what was carried out.
@@ -261,6 +258,7 @@ func (r *run) take(items []item, results []command.Result) {
 		it.took = took
 		it.reply, res.Replies = nextReply(res, it.writes())
 	}
+	r.learn(items)
 }
 
 // nextReply gives the first of the replies that a request still has, and the others.
@@ -300,6 +298,7 @@ func (r *run) readHere(items []item, patient bool) (all bool) {
 				break
 			}
 		}
+		r.s.giveWay(len(items))
 		n, err := 0, error(nil)
 		if !r.long {
 			n, err = r.readShort(items[r.done:])

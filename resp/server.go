@@ -20,31 +20,33 @@ import (
 
 // Server serves clients of the Redis protocol from one Store.
 type Server struct {
-	config   Config
-	store    Store
-	log      *slog.Logger
-	catalog  *catalog
-	stats    Stats
-	live     *settings
-	slow     *slowlog
-	latency  latency
-	failures failures
-	backlog  *backlog
-	gate     *gate
-	exit     *gate // of replies
-	rates    rates
-	memory   memoryPeak
-	paused   pause
-	hub      *hub
-	ledAt    atomic.Int64 // when the group was asked last, by the stopwatch, what it has answered
-	ledFor   time.Duration
-	pubsub   *pubsub
-	tracking *tracking
-	events   keyEvents
-	acl      *acl
-	monitors monitors
-	implied  *aclUser // default, where nobody has defined it
-	started  time.Time
+	config    Config
+	store     Store
+	log       *slog.Logger
+	catalog   *catalog
+	stats     Stats
+	live      *settings
+	slow      *slowlog
+	latency   latency
+	failures  failures
+	backlog   *backlog
+	batches   longBatches
+	turnstile turnstile
+	gate      *gate
+	exit      *gate // of replies
+	rates     rates
+	memory    memoryPeak
+	paused    pause
+	hub       *hub
+	ledAt     atomic.Int64 // when the group was asked last, by the stopwatch, what it has answered
+	ledFor    time.Duration
+	pubsub    *pubsub
+	tracking  *tracking
+	events    keyEvents
+	acl       *acl
+	monitors  monitors
+	implied   *aclUser // default, where nobody has defined it
+	started   time.Time
 
 	loopback bool // only this machine can reach the listener
 	listener net.Listener
@@ -107,6 +109,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
+	s.batches.limit, s.turnstile = &s.live.clientMemory, newTurnstile()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
@@ -262,7 +265,7 @@ func (s *Server) admit(conn net.Conn) *guardConn {
 	s.stats.Accepted.Add(1)
 	s.stats.Clients.Add(1)
 	s.live.keep(conn)
-	g := newGuardConn(conn, &s.config, s.live, &s.stats, s.backlog, s.gate)
+	g := newGuardConn(conn, &s.config, s.live, &s.stats, s.backlog, s.gate, &s.batches)
 	s.conns.Go(func() {
 		defer s.stats.Clients.Add(-1)
 		g.serveOutbox()
@@ -301,6 +304,7 @@ func (s *Server) goodbye(conn redcon.Conn, _ error) {
 func (s *Server) forget(c *session) {
 	defer s.conns.Done()
 	c.guard.leaveGate()
+	c.guard.endBatch()
 	c.stopListening()
 	c.stopTracking()
 	s.monitors.leave(c)
@@ -341,7 +345,11 @@ func (s *Server) handle(conn redcon.Conn, _ redcon.Command) {
 		c.answer()
 		return
 	}
-	c.serve(c.guard.take())
+	if batch := c.guard.take(); len(batch) > shortBatch {
+		c.serveLong(batch)
+	} else {
+		c.serve(batch)
+	}
 }
 
 // contain is called of a panic. It costs the client its connection, because it

@@ -42,6 +42,7 @@ type session struct {
 	tx         transaction
 	out        []byte    // replies not yet pushed
 	leaving    departure // replies that are being made, or about to be emitted
+	inLine     *claim    // at the exit, of a call that blocks; nil: none
 	told       hearers   // of what it has published just now
 	lane       *lane     // of the event loop that serves it now; nil: none does
 	turn       *turn     // what it has to say goes out at the end of this; nil: at once
@@ -49,6 +50,7 @@ type session struct {
 	leaderless bool      // a command of this batch has waited for the group in vain
 	unsettled  bool      // nobody knows what became of its last write
 	run        run
+	passed     time.Duration // by the stopwatch, when it has passed the turnstile
 	tried      time.Duration // that a command which waits has been carried out for
 	waited     time.Duration // of the local command under way: for the group
 	random     *rand.Rand
@@ -89,7 +91,7 @@ func newSession(server *Server, guard *guardConn, id int64) *session {
 	s.proto.Store(wire.RESP2)
 	s.queued.Store(-1)
 	s.lastUsed.Store(int64(s.server.stopwatch()))
-	s.run.s = s
+	s.run.s, s.run.answered = s, firstOfSession
 	s.onCaughtUp = s.caughtUp
 	if guard.socket != nil {
 		guard.socket.Serve(s.ready)
@@ -100,6 +102,7 @@ func newSession(server *Server, guard *guardConn, id int64) *session {
 
 // serve answers the commands of a batch in order.
 func (s *session) serve(batch [][][]byte) {
+	s.giveWay(len(batch))
 	s.run.current = false
 	s.collect(batch)
 	s.answer()
@@ -133,6 +136,7 @@ func (s *session) answer() {
 	s.pushReplies()
 	s.depart()
 	s.sendInvalidations()
+	s.guard.endBatch()
 	s.serving.Store(false)
 }
 
@@ -186,6 +190,7 @@ func (s *session) end() {
 func (s *session) fail(text string) {
 	s.serving.Store(false)
 	s.told.flush()
+	s.leaveLine()
 	s.run.items = nil
 	s.out = wire.AppendLine(s.out, '-', []byte(text))
 	s.pushReplies()

@@ -286,7 +286,7 @@ func (s *session) execStore(tx *transaction) error {
 		}
 		write = write || it.writes()
 	}
-	s.keepPace(0)
+	s.awaitRoomFor(tx.queue)
 	if write {
 		return s.execWrites(tx)
 	}
@@ -355,6 +355,7 @@ func (s *session) execWrites(tx *transaction) error {
 		return err
 	}
 	s.run.current = true
+	s.run.learn(tx.queue)
 	s.server.stats.looked(res.Looked)
 	s.rememberAt(tx.queue, res.Index) // what it wrote itself may have been told meanwhile
 	return nil

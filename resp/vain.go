@@ -69,6 +69,7 @@ func (r *run) inVain(items []item, caughtUp error) (answered bool) {
 		return false
 	}
 	r.s.server.stats.Vain.Add(int64(tried))
+	r.learn(items)
 	return true
 }
 

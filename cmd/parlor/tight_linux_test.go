@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/parlorchat/parlor/node"
 )
 
 // tightLoad is one that would take gigabytes if nothing held it back.
@@ -92,6 +94,14 @@ func tightLoads() []tightLoad {
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},
+		{name: "writes that answer 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GETEX", "source", "EX", "1000")},
+		{name: "jobs of 5 MB over a gigabit", clients: 200, pipeline: 1, line: gigabit, command: always("BLMOVE", "source", "source", "LEFT", "RIGHT", "0"), before: func(t *testing.T, c *rawClient) {
+			for range 40 {
+				c.send("RPUSH", "source", huge[:5<<20])
+				c.flush(t, 1)
+			}
+		}},
+		{name: "pipelines of thousands", clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
 		}},
@@ -109,7 +119,7 @@ func deafSubscribers(t *testing.T, at *rawClient) {
 }
 
 // TestTightMemory has three nodes that reckon with 1 GB each under one load after the other, for PARLOR_TIGHT
-// seconds each. Clients may be told to wait, or be ended; no node may take more.
+// seconds each. Clients may be told to wait, or be ended; no node may take more, and the leader is to stay.
 func TestTightMemory(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_TIGHT"))
 	if err != nil {
@@ -125,7 +135,7 @@ func TestTightMemory(t *testing.T) {
 			for _, m := range members {
 				memories = append(memories, watchMemory(t, m))
 			}
-			unread := watchUnread(t, leader.resp)
+			unread, term := watchUnread(t, leader.resp), termOf(t, leader)
 			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
 			g.settle(t)
 			g.agree(t)
@@ -134,8 +144,20 @@ func TestTightMemory(t *testing.T) {
 			if memories[0].most()+unread.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory")
 			}
+			if termOf(t, leader) != term {
+				t.Error("the leader has lost its office")
+			}
 		})
 	}
+}
+
+func termOf(t *testing.T, m *member) uint64 {
+	t.Helper()
+	status, err := node.NewAdmin(m.dataDir).Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return status.Term
 }
 
 // watchUnread keeps the most bytes that the system has taken from the clients at an address and nobody has

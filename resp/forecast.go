@@ -1,0 +1,168 @@
+package resp
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/parlorchat/parlor/storage/command"
+)
+
+// What a write answers is in memory before anybody knows its size, and cannot be thrown away and made again: the job
+// that LPOP gives is nowhere else. So writes that answer with data are taken to answer as much as those before them,
+// of this connection or of this command, and pass the exit (exit.go) before they are sent to the log. A pipeline
+// of them goes in parts. Where nothing is known yet much is expected, and soon less (slow start, RFC 5681).
+
+const (
+	// firstOfCommand and firstOfSession are the bytes of a reply that are expected at first. The one is
+	// against a crowd that comes at once, the other against a pipeline beside many with short replies.
+	firstOfCommand = 4 << 20
+	firstOfSession = longReply / 16
+	// slightReply is up to how many bytes a reply counts as none.
+	slightReply = 128
+	// mostForecast is how many bytes are claimed at most, for a transaction.
+	mostForecast = 16 << 20
+)
+
+// answerForm says which calls of a write answer with data.
+type answerForm uint8
+
+const (
+	answersNever answerForm = iota
+	answersAlways
+	answersWithGet
+)
+
+func answerFormOf(name string) answerForm {
+	switch name {
+	case "SET":
+		return answersWithGet
+	case "GETSET", "GETDEL", "GETEX", "HGETDEL", "HGETEX", "LPOP", "RPOP", "LMPOP", "LMOVE", "RPOPLPUSH",
+		"SPOP", "ZPOPMIN", "ZPOPMAX", "ZMPOP", "XREADGROUP", "XCLAIM", "XAUTOCLAIM":
+		return answersAlways
+	}
+	if popFormOf(name) != nil {
+		return answersAlways
+	}
+	return answersNever
+}
+
+// answersData says whether the item is a write that answers with data.
+func (it *item) answersData() bool {
+	if it.entry == nil || it.entry.answers == answersNever {
+		return false
+	}
+	return it.entry.answers == answersAlways ||
+		slices.ContainsFunc(it.args[3:], func(arg []byte) bool { return bytes.EqualFold(arg, []byte("GET")) })
+}
+
+// eachAnswering calls fn with the writes that answer with data, those in transactions too.
+func eachAnswering(items []item, fn func(*item)) {
+	for i := range items {
+		switch it := &items[i]; {
+		case it.tx != nil:
+			eachAnswering(it.tx.queue, fn)
+		case it.answersData():
+			fn(it)
+		}
+	}
+}
+
+// forecast is how many bytes of data the writes among items are expected to answer.
+func (r *run) forecast(items []item) (bytes int) {
+	eachAnswering(items, func(it *item) {
+		bytes = min(bytes+max(r.answered, int(it.entry.answered.Load())), mostForecast)
+	})
+	return bytes
+}
+
+// learn is told of writes that have their replies. It believes in longer ones at once, and in shorter ones step by step.
+func (r *run) learn(items []item) {
+	sum, n := 0, 0
+	eachAnswering(items, func(it *item) {
+		if it.reply.Kind != command.KindError {
+			sum, n = sum+it.reply.Size(), n+1
+		}
+	})
+	if n == 0 {
+		return
+	}
+	next := func(before int) int {
+		if bytes := max(sum/n, before/4); bytes > slightReply {
+			return bytes
+		}
+		return 0
+	}
+	r.answered = next(r.answered)
+	var last *entry
+	eachAnswering(items, func(it *item) {
+		if e := it.entry; e != last {
+			if before := int(e.answered.Load()); next(before) != before { // all connections share it
+				e.answered.Store(int64(next(before)))
+			}
+			last = e
+		}
+	})
+}
+
+// affordable says how many items, from the first on, are expected to answer no more than one long
+// reply. The first write that answers with data is always among them.
+func (r *run) affordable(items []item) int {
+	sum := 0
+	for i := range items {
+		bytes := r.forecast(items[i : i+1])
+		if sum > 0 && bytes > 0 && sum+bytes > longReply {
+			return i
+		}
+		sum += bytes
+	}
+	return len(items)
+}
+
+// awaitRoomFor is keepPace before writes are sent to the log.
+func (s *session) awaitRoomFor(writes []item) {
+	bytes := s.run.forecast(writes)
+	if bytes < fewReplies {
+		s.keepPace(0)
+		return
+	}
+	s.depart()
+	s.awaitExit(bytes)
+}
+
+// proposeIfRoom is proposeThen for a call that blocks, and so must go on looking out for the end of its time
+// and of its client. Without room its reply is BUSY, and it stands in line at the exit.
+func (s *session) proposeIfRoom(items []item, taken func()) {
+	if bytes := s.run.forecast(items); bytes >= fewReplies && !s.tryExit(bytes) {
+		if s.inLine == nil {
+			s.inLine = s.server.exit.join(0, bytes)
+			s.server.stats.HeldBack.Add(1)
+		}
+		items[0].reply = command.Fail(command.ErrBusy)
+		return
+	}
+	s.run.proposeThen(items, taken)
+}
+
+// exitTurn is closed when it is the turn of who stands in line; nil: he does not.
+func (s *session) exitTurn() <-chan struct{} {
+	if s.inLine == nil {
+		return nil
+	}
+	return s.inLine.in
+}
+
+// enterExit is called when it is his turn.
+func (s *session) enterExit() {
+	s.depart()
+	s.leaving, s.inLine = departure{exit: s.server.exit, claim: s.inLine}, nil
+	s.server.stats.HeldBack.Add(-1)
+}
+
+// leaveLine is called when a call that blocks has ended.
+func (s *session) leaveLine() {
+	if s.inLine != nil {
+		s.server.exit.leave(s.inLine)
+		s.server.stats.HeldBack.Add(-1)
+		s.inLine = nil
+	}
+}

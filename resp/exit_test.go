@@ -123,9 +123,7 @@ func (c *testClient) offerApart(srv *Server, command string, times int) {
 func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
 	t.Parallel()
 	const clients, each = 6, 2 * moreThanSocketsHold
-	const queued = "+OK\r\n+QUEUED\r\n*1\r\n"
-	get, getex := frame("GET", "k"), frame("GETEX", "k", "EX", "1000")
-	multi := func(command string) string { return frame("MULTI") + command + frame("EXEC") }
+	get := frame("GET", "k")
 	for name, asks := range map[string]struct {
 		size    int // of the value
 		command string
@@ -136,13 +134,10 @@ func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
 		"values in a pipeline":      {size: 100_000, command: get},
 		"short ones in a pipeline":  {size: 8000, command: get},
 		"short ones, one at a time": {size: 16000, command: get, apart: true},
-		"long transactions":         {size: each / 4, command: multi(get), before: queued},
-		"short transactions":        {size: 100_000, command: multi(get), before: queued},
-		"writes, one at a time":     {size: 100_000, command: getex, apart: true},
-		"writes in a pipeline":      {size: 100_000, command: getex},
-		"long writes":               {size: each / 4, command: getex},
-		"transactions that write":   {size: each / 4, command: multi(getex), before: queued},
-		"watched ones":              {size: each / 4, command: frame("WATCH", "short") + multi(getex), before: "+OK\r\n" + queued},
+		"long transactions":         {size: each / 4, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
+		"short transactions":        {size: 100_000, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
+		"writes, one at a time":     {size: 100_000, command: frame("GETEX", "k", "EX", "1000"), apart: true},
+		"writes in a pipeline":      {size: 100_000, command: frame("GETEX", "k", "EX", "1000")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := startServer(t, Config{ClientMemory: 3 * each / 2}, newFakeStore())

@@ -64,6 +64,28 @@ func TestAPipelineOfWritesGoesInPartsByWhatTheyAnswer(t *testing.T) {
 	}
 }
 
+func TestAWriteIsNotCarriedOutBeforeThereIsRoomForItsAnswer(t *testing.T) {
+	t.Parallel()
+	const limit = 24 << 20
+	pop := frame("LPOP", "jobs")
+	multi := frame("MULTI") + pop + frame("EXEC")
+	for name, commands := range map[string]string{"alone": pop, "in a transaction": multi, "in a watched one": frame("WATCH", "jobs") + multi} {
+		t.Run(name, func(t *testing.T) {
+			srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
+			neverLook(srv)
+			admin, worker := dial(t, srv.Addr()), dial(t, srv.Addr())
+			crowd := srv.exit.try(0, limit/exitShare)
+			admin.want(":1", "RPUSH", "jobs", "job")
+			worker.write(commands)
+			awaitHeldBack(t, srv, 1)
+			admin.want(":1", "LLEN", "jobs")
+			srv.exit.leave(crowd)
+			for !strings.Contains(worker.read(), `"job"`) { // the replies to the commands before
+			}
+		})
+	}
+}
+
 // A job is not taken for a worker to whom it could not be sent, and he waits no longer than he wants to.
 func TestAWorkerWaitsAtTheExitAsHeDoesForAJob(t *testing.T) {
 	t.Parallel()

@@ -95,9 +95,9 @@ func tightLoads() []tightLoad {
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},
 		{name: "writes that answer 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GETEX", "source", "EX", "1000")},
-		{name: "jobs of 5 MB over a gigabit", clients: 200, pipeline: 1, line: gigabit, command: always("BLMOVE", "source", "source", "LEFT", "RIGHT", "0"), before: func(t *testing.T, c *rawClient) {
-			for range 40 {
-				c.send("RPUSH", "source", huge[:5<<20])
+		{name: "jobs of 10 MB over 200 megabits", clients: 100, pipeline: 1, line: gigabit / 5, command: always("BLMOVE", "source", "source", "LEFT", "RIGHT", "0"), before: func(t *testing.T, c *rawClient) {
+			for range 20 {
+				c.send("RPUSH", "source", huge[:10<<20])
 				c.flush(t, 1)
 			}
 		}},

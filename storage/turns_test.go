@@ -25,8 +25,8 @@ func tableForTurns(t *testing.T) *DB {
 	return db
 }
 
+// Not beside other tests: the readers yield two thousand times, and would wait for all that compute each time.
 func TestLongReadersReadOneAtATime(t *testing.T) {
-	t.Parallel()
 	db := tableForTurns(t)
 	var reading, met atomic.Int32
 	var readers sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 //   - Short reads that come to more than a few bytes. Thousands cannot each keep a megabyte while they wait, so a
 //     reply for which there is no room is thrown away, and made again.
 //   - Whatever is to be made for a client who has not read the replies before.
+//   - Writes that answer with data, before they are carried out (forecast.go).
 
 const (
 	// longReply is from how many bytes on a reply is long. A short read comes to no more.
@@ -100,6 +101,38 @@ func (s *session) awaitExit(bytes int) {
 	}
 	if s.leaving.claim = s.server.exit.await(0, bytes, s.guard.ended); s.leaving.claim == nil {
 		s.broken = true
+	}
+}
+
+// joinLine is awaitExit for a call that blocks, which waits for exitTurn among other things.
+func (s *session) joinLine(bytes int) {
+	if s.inLine == nil {
+		s.inLine = s.server.exit.join(0, bytes)
+		s.server.stats.HeldBack.Add(1)
+	}
+}
+
+// exitTurn is closed when it is the turn of who stands in line; nil: he does not.
+func (s *session) exitTurn() <-chan struct{} {
+	if s.inLine == nil {
+		return nil
+	}
+	return s.inLine.in
+}
+
+// enterExit is called when it is his turn.
+func (s *session) enterExit() {
+	s.depart()
+	s.leaving, s.inLine = departure{exit: s.server.exit, claim: s.inLine}, nil
+	s.server.stats.HeldBack.Add(-1)
+}
+
+// leaveLine is called when a call that blocks has ended.
+func (s *session) leaveLine() {
+	if s.inLine != nil {
+		s.server.exit.leave(s.inLine)
+		s.server.stats.HeldBack.Add(-1)
+		s.inLine = nil
 	}
 }
 

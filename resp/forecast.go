@@ -129,40 +129,13 @@ func (s *session) awaitRoomFor(writes []item) {
 	s.awaitExit(bytes)
 }
 
-// proposeIfRoom is proposeThen for a call that blocks, and so must go on looking out for the end of its time
+// proposeIfRoom is run.propose for a call that blocks, and so must go on looking out for the end of its time
 // and of its client. Without room its reply is BUSY, and it stands in line at the exit.
 func (s *session) proposeIfRoom(items []item, taken func()) {
 	if bytes := s.run.forecast(items); bytes >= fewReplies && !s.tryExit(bytes) {
-		if s.inLine == nil {
-			s.inLine = s.server.exit.join(0, bytes)
-			s.server.stats.HeldBack.Add(1)
-		}
+		s.joinLine(bytes)
 		items[0].reply = command.Fail(command.ErrBusy)
 		return
 	}
-	s.run.proposeThen(items, taken)
-}
-
-// exitTurn is closed when it is the turn of who stands in line; nil: he does not.
-func (s *session) exitTurn() <-chan struct{} {
-	if s.inLine == nil {
-		return nil
-	}
-	return s.inLine.in
-}
-
-// enterExit is called when it is his turn.
-func (s *session) enterExit() {
-	s.depart()
-	s.leaving, s.inLine = departure{exit: s.server.exit, claim: s.inLine}, nil
-	s.server.stats.HeldBack.Add(-1)
-}
-
-// leaveLine is called when a call that blocks has ended.
-func (s *session) leaveLine() {
-	if s.inLine != nil {
-		s.server.exit.leave(s.inLine)
-		s.server.stats.HeldBack.Add(-1)
-		s.inLine = nil
-	}
+	s.run.propose(items, taken)
 }

@@ -162,7 +162,7 @@ func (r *run) inParts(items []item) {
 		}
 		if write {
 			r.s.awaitRoomFor(rest[:n])
-			r.propose(rest[:n])
+			r.propose(rest[:n], nil)
 		} else {
 			r.s.keepPace(0)
 			r.read(rest[:n])

@@ -163,12 +163,9 @@ func (r *run) relieve(items []item) {
 	r.held, r.wants = 0, 0
 }
 
-// propose sends all writes in one call.
-func (r *run) propose(items []item) { r.proposeThen(items, nil) }
-
-// proposeThen is propose for who wants to know when they are on their way: taken may be
-// called, once, before there are any results.
-func (r *run) proposeThen(items []item, taken func()) {
+// propose sends all writes in one call. taken, unless it is nil, may be called once when
+// they are on their way, before there are any results.
+func (r *run) propose(items []item, taken func()) {
 	var p proposal
 	if p.add(items) == 0 {
 		return

@@ -102,9 +102,25 @@ func tightLoads() []tightLoad {
 			}
 		}},
 		{name: "pipelines of thousands", clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
+		{name: "readers who do not read", clients: 10, pipeline: 1, command: always("GET", "source"), before: func(t *testing.T, c *rawClient) {
+			value(10<<10)(t, c)
+			deafReaders(t, c)
+		}},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
 		}},
+	}
+}
+
+// deafReaders has 500 clients ask for the source 500 times each, where a client is connected.
+func deafReaders(t *testing.T, at *rawClient) {
+	for range 500 {
+		c := dialRaw(t, at.conn.RemoteAddr().String())
+		t.Cleanup(c.close)
+		for range 500 {
+			c.send("GET", "source")
+		}
+		c.flush(t, 0)
 	}
 }
 
@@ -135,13 +151,13 @@ func TestTightMemory(t *testing.T) {
 			for _, m := range members {
 				memories = append(memories, watchMemory(t, m))
 			}
-			unread, term := watchUnread(t, leader.resp), termOf(t, leader)
+			sockets, term := watchSockets(t, leader.resp), termOf(t, leader)
 			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
 			g.settle(t)
 			g.agree(t)
 			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader and %d in its sockets, %d and %d at the followers",
-				done, refused, memories[0].most()>>20, unread.Load()>>20, memories[1].most()>>20, memories[2].most()>>20)
-			if memories[0].most()+unread.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
+				done, refused, memories[0].most()>>20, sockets.Load()>>20, memories[1].most()>>20, memories[2].most()>>20)
+			if memories[0].most()+sockets.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory")
 			}
 			if termOf(t, leader) != term {
@@ -160,26 +176,31 @@ func termOf(t *testing.T, m *member) uint64 {
 	return status.Term
 }
 
-// watchUnread keeps the most bytes that the system has taken from the clients at an address and nobody has
-// read. They count against a container's limit.
-func watchUnread(t *testing.T, addr string) *atomic.Int64 {
-	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(addr).Port())
+// watchSockets keeps the most that inSockets has told.
+func watchSockets(t *testing.T, addr string) *atomic.Int64 {
 	var most atomic.Int64
 	go func() {
 		for ; t.Context().Err() == nil; time.Sleep(time.Second) {
-			table, _ := os.ReadFile("/proc/net/tcp") // see proc_net(5)
-			sum := int64(0)
-			for line := range strings.Lines(string(table)) {
-				if f := strings.Fields(line); len(f) > 4 && strings.HasSuffix(f[1], port) {
-					_, received, _ := strings.Cut(f[4], ":")
-					n, _ := strconv.ParseInt(received, 16, 64)
-					sum += n
-				}
-			}
-			most.Store(max(most.Load(), sum))
+			most.Store(max(most.Load(), inSockets(addr)))
 		}
 	}()
 	return &most
+}
+
+// inSockets is how many bytes the system keeps for a server at an address: what it has not read, and what its
+// clients have not taken. They count against a container's limit.
+func inSockets(addr string) (sum int64) {
+	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(addr).Port())
+	table, _ := os.ReadFile("/proc/net/tcp") // see proc_net(5)
+	for line := range strings.Lines(string(table)) {
+		if f := strings.Fields(line); len(f) > 4 && strings.HasSuffix(f[1], port) {
+			for queue := range strings.SplitSeq(f[4], ":") {
+				n, _ := strconv.ParseInt(queue, 16, 64)
+				sum += n
+			}
+		}
+	}
+	return sum
 }
 
 // sharedLine reads no faster than a line that others use too.
@@ -240,4 +261,29 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 		t.Error("no command was carried out")
 	}
 	return good.Load(), bad.Load()
+}
+
+// Anybody may ask either port for much, and read none of it.
+func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
+	t.Parallel()
+	m := startGroup(t, 1, nil).members[0]
+	c := dialRaw(t, m.resp)
+	defer c.close()
+	c.send("SET", "k", strings.Repeat("v", 100<<10))
+	c.flush(t, 1)
+	for addr, request := range map[string]string{m.resp: "GET k\r\n", m.http: "GET /v1/openapi.json HTTP/1.1\r\nHost: parlor\r\n\r\n"} {
+		deaf := dialRaw(t, addr)
+		defer deaf.close()
+		if _, err := io.WriteString(deaf.conn, strings.Repeat(request, 200)); err != nil {
+			t.Fatal(err)
+		}
+		var kept, before int64
+		eventually(t, "the socket to be full", func() bool {
+			before, kept = kept, inSockets(addr)
+			return kept > 100<<10 && kept == before
+		})
+		if kept > 512<<10 {
+			t.Errorf("%d KB wait in the socket of who has sent %q", kept>>10, request)
+		}
+	}
 }

@@ -71,7 +71,7 @@ func Run(ctx context.Context, o Options) error {
 	defer func() { _ = respDoor.Close() }()
 
 	files := o.doorFiles()
-	httpDoor = s.keepRoom(httpDoor, files[0])
+	httpDoor, respDoor = s.keepRoom(boundUnsent(httpDoor), files[0]), boundUnsent(respDoor)
 	if httpDoor, err = s.secure(httpDoor, files[0], "http/1.1"); err == nil {
 		respDoor, err = s.secure(respDoor, files[1])
 	}

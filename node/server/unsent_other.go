@@ -1,0 +1,8 @@
+//go:build !linux
+
+package server
+
+import "net"
+
+// boundUnsent does nothing: how much is kept for a client who does not read is up to the system.
+func boundUnsent(ln net.Listener) net.Listener { return ln }

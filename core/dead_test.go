@@ -49,6 +49,7 @@ func TestDeadLettersOutliveTheirEvents(t *testing.T) {
 }
 
 func TestOldDeadLettersGoFirst(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	const kept = 10_000
 	for i := range kept + 3 {

@@ -42,6 +42,7 @@ type snapshot struct {
 }
 
 func TestWhateverHappensEverythingAgrees(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
 		t.Repeat(map[string]func(*rapid.T){

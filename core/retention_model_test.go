@@ -23,6 +23,7 @@ type keeper struct {
 // TestNothingIsKeptTooLongNorRemovedTooEarly whatever visitors, agents and
 // admins do in whatever order.
 func TestNothingIsKeptTooLongNorRemovedTooEarly(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		k := &keeper{newModel(t), map[string]int64{"visitors_days": 30}}
 		t.Repeat(map[string]func(*rapid.T){

@@ -245,6 +245,7 @@ func TestRetentionIsShownAsItIsInForce(t *testing.T) {
 // TestYearsAreRemovedLittleByLittle: nobody has ever thought of it, and then
 // somebody does.
 func TestYearsAreRemovedLittleByLittle(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.agent("alice", 1)
 	w.keeps(`{"visitors_days": 36500}`)

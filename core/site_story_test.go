@@ -276,6 +276,7 @@ func TestNothingIsDueWithoutReason(t *testing.T) {
 
 // A password counts in characters. One from a time when fewer were asked for goes on working.
 func TestPasswordsHaveTenCharacters(t *testing.T) {
+	t.Parallel()
 	for password, good := range map[string]bool{
 		"9 letters": false, "ten of them": true, "口令口令口令口令口": false, "口令口令口令口令口令": true,
 		strings.Repeat("口", core.MaxPassword): true, strings.Repeat("x", core.MaxPassword+1): false,

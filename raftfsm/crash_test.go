@@ -237,6 +237,7 @@ func (d *doomed) installFrom(from *member) {
 // again, has all that it has promised, and is what the log says; and so is what
 // a crash while it starts leaves.
 func TestAMemberThatCrashesAtAnyPointComesBack(t *testing.T) {
+	t.Parallel()
 	a := newMember(t, alice)
 	want := map[uint64]storage.State{}
 	for i := uint64(1); i <= 70; i++ {

@@ -115,6 +115,7 @@ func (d *damagedLog) open(t *testing.T, content []byte) (last uint64, err error)
 // The last append may be torn: by a crash it never was acknowledged. Whatever
 // is cut off, what is left is right.
 func TestALogThatIsCutOffHasNothingWrong(t *testing.T) {
+	t.Parallel()
 	d := writeLog(t)
 	used := d.ends[len(d.ends)-1]
 	for at := used; at >= max(0, used-4096); at -= every(4096) {
@@ -137,6 +138,7 @@ func TestALogThatIsCutOffHasNothingWrong(t *testing.T) {
 // A bit that turns over anywhere is found, unless it is in the last append,
 // which looks as after a crash then: it is gone, and never wrong.
 func TestABitThatTurnsOverInTheLogIsFound(t *testing.T) {
+	t.Parallel()
 	d := writeLog(t)
 	used, before := d.ends[len(d.ends)-1], d.ends[len(d.ends)-2]
 	harmless, found := 0, 0

@@ -140,6 +140,7 @@ func (m *member) restartLoose() {
 // A log applied in any batches, with a checkpoint and a crash anywhere, or
 // from another member's snapshot anywhere, leads to the same state and rows.
 func TestReplayIsDeterministic(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		logs := drawLog(rt, rapid.IntRange(1, 40).Draw(rt, "entries"))
 		one := loose(t)
@@ -189,6 +190,7 @@ func after(logs []*raft.Log, index uint64) []*raft.Log {
 
 // The same log, with a checkpoint and a restart at every index in turn.
 func TestReplayFromACheckpointAtEveryIndex(t *testing.T) {
+	t.Parallel()
 	logs := rapid.Custom(func(rt *rapid.T) []*raft.Log { return drawLog(rt, 60) }).Example(41)
 	one := loose(t)
 	one.apply(logs...)

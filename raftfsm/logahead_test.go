@@ -72,6 +72,7 @@ func TestZerosKeepOutOfTheWayOfTheLog(t *testing.T) {
 // A file that the log has made itself, and one that it goes on with after a
 // start, are filled with zeros once some of it has been appended to.
 func TestZerosAreWrittenAheadOfTheLog(t *testing.T) {
+	t.Parallel()
 	const size = 8 << 20
 	for opened, open := range map[string]func(*LogFiles, string, string) (types.WritableFile, error){
 		"made":         func(l *LogFiles, dir, name string) (types.WritableFile, error) { return l.Create(dir, name, size) },

@@ -14,6 +14,7 @@ import (
 // now and then, while others read: what they find is what was appended, and
 // zeros behind it.
 func TestWhatIsAppendedPastThePageCacheIsWhatIsRead(t *testing.T) {
+	t.Parallel()
 	const size = 8 << 20
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))

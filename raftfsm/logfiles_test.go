@@ -70,6 +70,7 @@ func has(t *testing.T, path string) bool {
 // The log goes from one file to the next. Each but the first is a spare one
 // that was made before, and nobody can tell from what is in the log.
 func TestTheLogGoesOnInASpareFile(t *testing.T) {
+	t.Parallel()
 	const size = 64 << 10
 	dir := t.TempDir()
 	spare := filepath.Join(dir, spareFile)
@@ -111,6 +112,7 @@ func TestTheLogGoesOnInASpareFile(t *testing.T) {
 // A file whose entries are not needed any more becomes the spare one if there is
 // none, empty as a new one, and goes if there is.
 func TestTheLogUsesItsFilesAgain(t *testing.T) {
+	t.Parallel()
 	const size = 64 << 10
 	dir := t.TempDir()
 	spare := filepath.Join(dir, spareFile)

@@ -118,6 +118,7 @@ func TestALogThatEndsBetweenTwoSegmentsGoesOn(t *testing.T) {
 // The append that fills a segment is torn, wherever: it was never acknowledged,
 // and the log goes on after the one before.
 func TestALogWhoseLastAppendOfASegmentIsTornGoesOn(t *testing.T) {
+	t.Parallel()
 	from := t.TempDir()
 	last, before := fullSegment(t, from)
 	name := onlySegment(t, from)

@@ -409,6 +409,7 @@ func TestCrashBetweenInstallAndLogReset(t *testing.T) {
 // raft would go on as if it had the entries that it removed: a member whose log is
 // ahead of the snapshot starts anew instead, with what it has acknowledged.
 func TestALogThatIsAheadOfASnapshotIsNotForgotten(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		term        uint64 // of the log
 		first, last uint64 // what is removed
@@ -443,6 +444,7 @@ func TestALogThatIsAheadOfASnapshotIsNotForgotten(t *testing.T) {
 }
 
 func TestReconcile(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		table             uint64 // index of the snapshot; its term is 1
 		first, last, term uint64 // log; 0, 0: empty
@@ -484,6 +486,7 @@ func TestReconcile(t *testing.T) {
 // Somebody takes files away, or puts older ones in their place. What the member knows
 // of its log by the other files is missed, and nothing that may be missing after a crash.
 func TestALogThatDoesNotReachAsFarAsItDidIsMissed(t *testing.T) {
+	t.Parallel()
 	checkpointAt := func(index int) func(*member) {
 		return func(m *member) {
 			m.fill(index)

@@ -20,6 +20,7 @@ import (
 // What an administrator changes on one node holds on all; who is deleted
 // loses the connections everywhere.
 func TestUsersAreTheSameOnEveryNode(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	var srvs []*Server
@@ -405,6 +406,7 @@ func TestSortReadsElsewhere(t *testing.T) {
 // Whoever runs the machine lets default in again after it was locked out, on
 // every node; other users stay.
 func TestDefaultIsLockedOutAndReset(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2)
 	var servers []*Server
 	for _, n := range nodes {

@@ -120,6 +120,7 @@ func TestInfoHasTheFieldsOfRedis(t *testing.T) {
 // The mean time to live is that of keys that chance finds, or of the first to go
 // where few expire.
 func TestInfoTellsHowLongKeysHaveLeft(t *testing.T) {
+	t.Parallel()
 	store := newFakeStore()
 	c := dial(t, startServer(t, Config{}, store).Addr())
 	average := func() int {

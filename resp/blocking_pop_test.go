@@ -17,6 +17,7 @@ import (
 // Workers that wait for one list get its elements in the order in which they
 // came, each one.
 func TestWorkersAreServedInTheirOrder(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		wait, push []string
 		reply      string // of the i-th element
@@ -163,6 +164,7 @@ func TestWaitingForTypes(t *testing.T) {
 // an element of one where it is his turn; what else has come to be at a key does not
 // concern who waits already.
 func TestWorkersOfSeveralQueues(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ one, both, fill, first, second string }{
 		{"BLPOP a 0", "BLPOP a b 0", "RPUSH %s v", `["a" "v"]`, `["b" "v"]`},
 		{"BZPOPMIN a 0", "BZPOPMAX a b 0", "ZADD %s 1 v", `["a" "v" "1"]`, `["b" "v" "1"]`},
@@ -303,6 +305,7 @@ func TestAnElementThatMayBeGone(t *testing.T) {
 // leader changes: nothing comes twice, and nothing that was acknowledged to
 // nobody is lost.
 func TestWorkersOnThreeNodes(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 	defer cancel()
 	nodes := startNodes(t, 3)

@@ -105,6 +105,7 @@ func TestGoRedis(t *testing.T) {
 
 // redis-cli, as a person uses it.
 func TestRedisCLI(t *testing.T) {
+	t.Parallel()
 	path, err := exec.LookPath("redis-cli")
 	if err != nil {
 		t.Skip("redis-cli is not installed")

@@ -111,6 +111,7 @@ func TestDebugProtocol(t *testing.T) {
 // DEBUG POPULATE makes the keys that Redis makes, and leaves alone what is there
 // and what belongs to the domain.
 func TestDebugPopulate(t *testing.T) {
+	t.Parallel()
 	here := startServer(t, Config{Debug: true}, startNode(t)).Addr()
 	ours, theirs := redistest.Dial(t, here.Network(), here.String()), redistest.Start(t, "--enable-debug-command", "yes")
 	for line := range strings.SplitSeq(strings.TrimSpace(`

@@ -32,6 +32,7 @@ func (s *crowdedStore) WalkInLine(await func(chan<- struct{}) error, fn func(*ke
 }
 
 func TestALongReadWaitsInLineForAsLongAsItsClient(t *testing.T) {
+	t.Parallel()
 	store := &crowdedStore{fakeStore: newFakeStore(), seat: make(chan struct{})}
 	srv := startServer(t, Config{}, store)
 	admin := dial(t, srv.Addr())

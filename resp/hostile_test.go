@@ -244,6 +244,7 @@ func TestDepartedClientsLeaveNothing(t *testing.T) {
 // Clients that come while the server closes are ended like all others: Close
 // returns when nobody is left.
 func TestClientsThatComeWhileTheServerClosesAreEnded(t *testing.T) {
+	t.Parallel()
 	for range 20 {
 		srv, err := New(Config{Addr: "127.0.0.1:0"}, newFakeStore(), nil)
 		if err != nil {

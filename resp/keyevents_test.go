@@ -201,6 +201,7 @@ CONFIG SET notify-keyspace-events q`
 // What happens to keys is told as Redis tells it: the same commands, there
 // and here, give the same events in the same order.
 func TestKeyEventsAsInRedis(t *testing.T) {
+	t.Parallel()
 	here := startServer(t, Config{}, newFakeStore())
 	var told [2][]string
 	for i, addr := range []net.Addr{startRedis(t, ""), here.Addr()} {
@@ -237,6 +238,7 @@ func TestKeyEventsAsInRedis(t *testing.T) {
 // Each node tells its own subscribers, of commands by any node, of keys whose
 // time has come, and of the chat, but not of what nobody may read.
 func TestKeyEventsOfAGroup(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	writer := dial(t, startServer(t, Config{}, nodes[0]).Addr())
 	var listeners []*testClient

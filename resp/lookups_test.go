@@ -10,6 +10,7 @@ import (
 // What reads have found and not found is counted as Redis counts it, and what
 // has expired.
 func TestLookupsAreCountedAsInRedis(t *testing.T) {
+	t.Parallel()
 	theirs := redistest.Start(t)
 	member := startNode(t)
 	addr := startServer(t, Config{Status: func() Status { return Status{Expired: member.ExpiredKeys()} }}, member).Addr()

@@ -152,6 +152,7 @@ func TestMessagesToFewAndToMany(t *testing.T) {
 // What need not wait goes past the goroutine of the connection, all else does
 // not, and the answers are the same.
 func TestWaysToTheStore(t *testing.T) {
+	t.Parallel()
 	many := func(n int, args ...string) string { return strings.Repeat(frame(args...), n) }
 	long := strings.Repeat("x", lightReply+1)
 	for _, tc := range []struct {

@@ -8,6 +8,7 @@ import (
 
 // An operator sees what clients send, without passwords, until he stops.
 func TestMonitorShowsCommands(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{PubsubLimit: 1 << 20}, newFakeStore(domainSpecs()...))
 	op, c := dial(t, srv.Addr()), dial(t, srv.Addr())
 	op.want("+OK", "MONITOR")

@@ -108,6 +108,7 @@ func openNode(t *testing.T, opts node.Options) *node.Node {
 // A program works with a real node: its writes are in the log, its reads see
 // them, the domain's commands and keys are there.
 func TestClientOfARealNode(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, startNode(t))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -168,6 +169,7 @@ func TestClientOfARealNode(t *testing.T) {
 
 // A program follows the events of a site while another makes them.
 func TestFollowingEventsOfARealNode(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, startNode(t))
 	c, follower := dial(t, srv.Addr()), dial(t, srv.Addr())
 	c.want("+OK", "SITE.CREATE", "demo")
@@ -188,6 +190,7 @@ func TestFollowingEventsOfARealNode(t *testing.T) {
 
 // A watched key that somebody changed stops the transaction in the log.
 func TestTransactionOnARealNode(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, startNode(t))
 	a, b := dial(t, srv.Addr()), dial(t, srv.Addr())
 	a.want("+OK", "SET", "stock", "1")

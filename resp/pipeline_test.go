@@ -244,6 +244,7 @@ func TestLongReadsWalk(t *testing.T) {
 // Monitoring asks for the number of keys all the time, for which those are passed that have
 // expired and are not removed yet.
 func TestCountingKeysHoldsNoWritersUp(t *testing.T) {
+	t.Parallel()
 	store := newFakeStore()
 	c := dial(t, startServer(t, Config{}, store).Addr())
 	c.do("SET", "stays", "v")
@@ -445,6 +446,7 @@ func TestRepliesOfATransactionHaveABound(t *testing.T) {
 
 // The replies to a pipeline are the same, however its bytes are cut.
 func TestPipelineIsIndependentOfCuts(t *testing.T) {
+	t.Parallel()
 	var pipeline strings.Builder
 	for i := range 30 {
 		pipeline.WriteString(frame("INCR", "n"))

@@ -14,6 +14,7 @@ import (
 
 // Programs on three nodes hear each other, each publisher in its order.
 func TestMessagesReachEveryNode(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	const publishers, messages = 3, 300
@@ -77,6 +78,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 // A subscriber that does not read loses its connection; the publisher and the
 // other subscribers notice nothing.
 func TestSlowSubscriberIsDropped(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{PubsubLimit: 1 << 20}, newFakeStore())
 	slow, quick, publisher := dial(t, srv.Addr()), dial(t, srv.Addr()), dial(t, srv.Addr())
 	slow.want(`["subscribe" "c" :1]`, "SUBSCRIBE", "c")
@@ -101,6 +103,7 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 
 // More than the soft limit may wait for a while only.
 func TestSubscriberThatStaysBehindIsDropped(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{PubsubSoftLimit: 64 << 10, PubsubSoftTime: time.Millisecond}, newFakeStore())
 	slow, publisher := dial(t, srv.Addr()), dial(t, srv.Addr())
 	slow.want(`["subscribe" "c" :1]`, "SUBSCRIBE", "c")

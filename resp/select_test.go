@@ -9,6 +9,7 @@ import (
 // The domain is in database 0, whatever a client has selected, and its
 // prefixes are reserved everywhere.
 func TestTheDomainIsInDatabaseZero(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, startNode(t))
 	c := dial(t, srv.Addr())
 	c.want("+OK", "SELECT", "9")
@@ -50,6 +51,7 @@ func TestWaitingInDatabases(t *testing.T) {
 
 // A database that there is not never gets into the log.
 func TestRequestsForNoDatabaseAreRefused(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	set := []command.Args{command.New("SET", "k", "v")}
 	for _, req := range []command.Request{

@@ -61,6 +61,7 @@ func TestTimeoutChangesAtRuntime(t *testing.T) {
 // Clients that do not read use more memory together than is allowed: those that
 // use most go, who asked to stay stays, and the others do not notice.
 func TestClientsAreEvicted(t *testing.T) {
+	t.Parallel()
 	const limit = 24 << 20
 	srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
 	admin := dial(t, srv.Addr())

@@ -110,6 +110,7 @@ RESET
 `), "\n")
 
 func TestServersTellOfThemselvesInTheShapeOfRedis(t *testing.T) {
+	t.Parallel()
 	theirs := redistest.Start(t)
 	addr := startServer(t, Config{}, startNode(t)).Addr()
 	ours := redistest.Dial(t, addr.Network(), addr.String())

@@ -16,6 +16,7 @@ import (
 // A program caches what it has read from one node. Whatever changes it on any
 // node, by any way, the program is told.
 func TestCachedKeysOnAGroup(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	var servers []*Server
 	for _, n := range nodes {
@@ -109,6 +110,7 @@ func TestACacheAtANodeThatIsCutOff(t *testing.T) {
 // A program writes by one connection and caches by another one of the same
 // node: when the write is answered, the cache has been told.
 func TestACacheIsToldBeforeTheWriterIsAnswered(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, startNode(t))
 	cache, writer := dial(t, srv.Addr()), dial(t, srv.Addr())
 	for range 200 { // others who have to be told, too
@@ -134,6 +136,7 @@ func TestACacheIsToldBeforeTheWriterIsAnswered(t *testing.T) {
 // Programs on every node read and cache while others write on every node.
 // When all is quiet nobody keeps a value that is not true any more.
 func TestNobodyKeepsAStaleValue(t *testing.T) {
+	t.Parallel()
 	const keys, rounds = 8, 40
 	var servers []*Server
 	for _, n := range startNodes(t, 3) {
@@ -254,6 +257,7 @@ func (c *localCache) sync() {
 // A client that misses too much is told to forget everything, and what is kept
 // of keys is bounded.
 func TestTrackingIsBounded(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t, Config{}, newFakeStore())
 	c, w := dial(t, srv.Addr()), dial(t, srv.Addr())
 	c.do("HELLO", "3")
@@ -332,6 +336,7 @@ func TestReplyComesBeforeInvalidation(t *testing.T) {
 // A client that changes what it keeps hears of it behind the answer and before
 // the next one, as with Redis.
 func TestAClientHearsOfItsOwnChangesWithTheAnswer(t *testing.T) {
+	t.Parallel()
 	here := startServer(t, Config{}, startNode(t)).Addr()
 	pipelines := []string{
 		"GET x|SET x 2|PING",

@@ -45,6 +45,7 @@ func TestAWorkerThatFindsNothingDoesNotFillTheLog(t *testing.T) {
 // What is tried out are whole batches: one that changes something in the middle
 // goes through the log as a whole, in order.
 func TestWritesInVainComeInPipelines(t *testing.T) {
+	t.Parallel()
 	c, vain := vainOf(t, startNode(t))
 	c.Do("RPUSH", "other", "x")
 	batch := [][]string{{"LPOP", "queue"}, {"SADD", "set", "a"}, {"INCR", "other"}, {"NONSENSE"}, {"HSETNX", "hash", "f", "v"}}
@@ -88,6 +89,7 @@ func TestWritesInVainComeInPipelines(t *testing.T) {
 // Everybody but one fails to get a lock, again and again; when it is given back
 // exactly one of them gets it.
 func TestALockThatIsHeldIsAskedForInVain(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	var clients []*redistest.Conn
 	var vain []func() int64

@@ -54,6 +54,7 @@ func connect(t *testing.T, g *Group) (*Conn, *net.TCPConn) {
 
 // Who owns a connection can use it as any other one.
 func TestAConnectionIsANetConn(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t)
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		c, client := connect(t, g)
@@ -147,6 +148,7 @@ func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group)) {
 // is read, and the end of it is noticed; descriptors that are used again
 // confuse nobody.
 func TestNothingThatComesIsMissed(t *testing.T) {
+	t.Parallel()
 	withAndWithoutRings(t, func(t *testing.T, g *Group) {
 		var clients sync.WaitGroup
 		for who := range 20 {
@@ -165,6 +167,7 @@ func TestNothingThatComesIsMissed(t *testing.T) {
 // written to it alone: the whole, if the socket has room; as much as it takes, if
 // its client does not read; and nothing if it is closed.
 func TestWritingToMany(t *testing.T) {
+	t.Parallel()
 	const many = ringSize + 10
 	withAndWithoutRings(t, func(t *testing.T, g *Group) {
 		posts, clients := make([]Post, many), make([]*net.TCPConn, many)

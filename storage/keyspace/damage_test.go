@@ -88,6 +88,7 @@ func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
 
 // Whatever row is lost, has another value, or stands under another key as well.
 func TestVerifyMissesNoRow(t *testing.T) {
+	t.Parallel()
 	s := variety(t)
 	s.Rows.Collect() // nobody cares about garbage
 	var rows []storage.Row

@@ -241,6 +241,7 @@ func (h *hashes) check(t *rapid.T) {
 }
 
 func TestFieldsExpireAsInTheModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := &hashes{keys: map[string]map[string]timed{}, ends: map[string]int64{}, state: keyspacetest.State{Now: 1000}}
 		if rapid.Bool().Draw(t, "large") {

@@ -14,6 +14,7 @@ import (
 // A string is the bytes that were put into it, wherever and in whatever pieces,
 // however it is kept, and its rows agree with each other after each change.
 func TestStringsThatAreChangedInPart(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var s keyspacetest.State
 		s.Now = 1000

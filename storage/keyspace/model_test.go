@@ -389,6 +389,7 @@ func TestAnySequenceAgreesWithTheModel(t *testing.T) {
 
 // Two nodes that collect garbage at different times run the same commands.
 func TestGarbageDoesNotMatterToTheHash(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		run := func(collect bool) keyspacetest.State {

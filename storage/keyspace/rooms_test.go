@@ -173,6 +173,7 @@ func TestAFlushThatIsTakenBackLeavesNoTrace(t *testing.T) {
 // Any sequence of flushes, swaps and moves is that of a map of maps, also when
 // rooms got numbers of more than a byte.
 func TestDatabasesAgreeWithTheModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := &keyspacetest.State{Now: 1000}
 		model := make([]map[string]string, 3)

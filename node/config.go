@@ -82,8 +82,9 @@ type Options struct {
 	Limits Limits
 	Timing Timing
 
-	wall func() time.Time              // this machine's clock, for certificates; tests have others
-	disk func(path string) folder.Disk // the file system of a file; tests have others
+	wall   func() time.Time              // this machine's clock, for certificates; tests have others
+	disk   func(path string) folder.Disk // the file system of a file; tests have others
+	memory uint64                        // bytes that the process may hold; tests have others
 
 	wire  func(transport.Wire) transport.Wire // around raft's network; nil: nothing, tests lose and delay there
 	store func(raft.LogStore) raft.LogStore   // around the log's files; nil: nothing, tests hold them up
@@ -166,7 +167,8 @@ func (o Options) withDefaults() Options {
 	if o.disk == nil {
 		o.disk = folder.DiskOf
 	}
-	o.Limits = o.Limits.budget(o.disk(o.Dir).Total, memory.Limit()).withDefaults()
+	orDefault(&o.memory, memory.Limit())
+	o.Limits = o.Limits.budget(o.disk(o.Dir).Total, o.memory).withDefaults()
 	o.Timing = o.Timing.withDefaults()
 	return o
 }

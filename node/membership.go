@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -60,7 +61,8 @@ type memberInfo struct {
 	// Levels is the feature levels that its program supports; zero: one from
 	// before there were any.
 	Levels command.LevelRange `json:"levels,omitzero"`
-	Boot   uint64             `json:"boot,omitempty"` // number of its start; 0: its program does not tell
+	Boot   uint64             `json:"boot,omitempty"`   // number of its start; 0: its program does not tell
+	Memory uint64             `json:"memory,omitempty"` // bytes that it may have; 0: not known
 }
 
 // announcement is what a member says of itself.
@@ -73,7 +75,7 @@ type announcement struct {
 func (n *Node) self() memberInfo {
 	n.selfMu.Lock()
 	defer n.selfMu.Unlock()
-	return memberInfo{ID: n.id.NodeID, Name: n.opt.Name, Cluster: n.id.Cluster, HTTP: n.opt.HTTP, RESP: n.opt.RESP, Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot}
+	return memberInfo{ID: n.id.NodeID, Name: n.opt.Name, Cluster: n.id.Cluster, HTTP: n.opt.HTTP, RESP: n.opt.RESP, Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Memory: n.opt.memory}
 }
 
 // Announce tells the group at which addresses this member serves HTTP and
@@ -287,7 +289,8 @@ func (n *Node) admit(ctx context.Context, info memberInfo) error {
 	if string(n.field(membersKey, info.ID)) == string(doc) {
 		return nil
 	}
-	return n.write(ctx, command.Args{[]byte("HSET"), []byte(membersKey), []byte(info.ID), doc})
+	return n.write(ctx, command.New("HSET", membersKey, info.ID, string(doc)),
+		command.New("HSET", command.MemoryKey, info.ID, strconv.FormatUint(info.Memory, 10))) // the state machine reads no documents
 }
 
 // governing is the leader's duty to give a vote to new members that have

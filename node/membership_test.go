@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -13,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/link"
+	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func TestARemovedMemberDoesNotComeBack(t *testing.T) {
@@ -282,4 +285,32 @@ func TestAMemberThatIsNotTakenInSaysWhyOnce(t *testing.T) {
 	if n := why(); n != 1 {
 		t.Errorf("it said why %d times", n)
 	}
+}
+
+// What an entry may take follows the smallest member, as it comes, grows and goes.
+func TestTheBudgetIsThatOfTheSmallestMember(t *testing.T) {
+	t.Parallel()
+	const gb = 1 << 30
+	memory := map[string]uint64{"m0": 4 * gb, "m1": 2 * gb, "m2": gb / 2}
+	g := form(t, 2, func(o *Options) { o.memory = memory[o.Name] })
+	await := func(smallest int64) {
+		t.Helper()
+		g.wait(fmt.Sprint("the budget of ", smallest>>20, " MB of memory"), func() (is bool) {
+			must(t, g.members[0].View(func(tx *keyspace.Tx) error { is = command.BudgetOf(tx) == smallest/8*3; return nil }))
+			return is
+		})
+	}
+	await(2 * gb)
+	small := g.join()
+	await(gb / 2)
+	g.waitVoters(3)
+	g.kill(2)
+	memory["m2"] = gb
+	g.restart(2, small.opt.Dir)
+	await(gb)
+	g.wait("the removal to begin", func() bool {
+		_ = g.members[0].Remove(t.Context(), small.NodeID(), true) // a leader may lose its office
+		return g.members[0].isRemoved(small.NodeID())
+	})
+	await(2 * gb)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/raftfsm"
 	"github.com/parlorchat/parlor/storage"
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -242,7 +243,7 @@ func (n *Node) regroup(tx *keyspace.Tx, r *Recovered) error {
 		if _, err := tx.HSet([]byte(removedKey), []byte(m.ID), strconv.AppendInt(nil, tx.Now(), 10)); err != nil {
 			return err
 		}
-		for _, key := range []string{membersKey, learnersKey, drainingKey} {
+		for _, key := range []string{membersKey, command.MemoryKey, learnersKey, drainingKey} {
 			if _, err := tx.HDel([]byte(key), []byte(m.ID)); err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/storage/command"
 )
 
 // remove takes a member out for good. The mark in system:removed comes first:
@@ -18,7 +19,7 @@ func (n *Node) remove(ctx context.Context, id string, force bool) error {
 	if id == n.id.NodeID {
 		return n.leaveItToTheNext(ctx)
 	}
-	err := n.write(ctx, n.mark(removedKey, id), unmark(membersKey, id),
+	err := n.write(ctx, n.mark(removedKey, id), unmark(membersKey, id), unmark(command.MemoryKey, id),
 		unmark(learnersKey, id), unmark(drainingKey, id), unmark(alarmsKey, id))
 	if err != nil {
 		return err

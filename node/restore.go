@@ -46,7 +46,7 @@ const (
 // What a group is by itself is not restored: who belongs to it, who was taken
 // out, the authorities' keys, the join tokens. docs/keyspace.md has them.
 var (
-	groupKeys     = []string{authoritiesKey, firstCAKey, membersKey, removedKey, learnersKey, drainingKey, alarmsKey, command.LevelKey}
+	groupKeys     = []string{authoritiesKey, firstCAKey, membersKey, command.MemoryKey, removedKey, learnersKey, drainingKey, alarmsKey, command.LevelKey}
 	groupPrefixes = []string{tokenKey}
 )
 

@@ -76,11 +76,12 @@ type run struct {
 	replies   []command.Reply // see roomFor
 	lap       time.Duration   // when the request of this node before this one was done; 0: there is none
 	answered  int64           // bytes of replies to writes of the entry
-	read      int             // bytes of replies to reads of the request
-	readAll   int             // … and of the entry
-	looked    keyspace.Tally  // by reads of the request
-	recording bool            // what commands do is told
-	request   uint64          // number of the item's request, from 1, if it is this node's, which wants the replies
+	purse     purse
+	read      int            // bytes of replies to reads of the request
+	readAll   int            // … and of the entry
+	looked    keyspace.Tally // by reads of the request
+	recording bool           // what commands do is told
+	request   uint64         // number of the item's request, from 1, if it is this node's, which wants the replies
 }
 
 // applyEntry carries an entry out as one batch.
@@ -106,6 +107,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 		x.tx.Record()
 	}
 	f.call.Tx, f.call.Now, f.call.Index = x.tx, f.state.Clock, l.Index
+	x.purse.budget = f.budgetOf(x.tx)
 	for more := true; more; {
 		n := 0
 		if n, more, err = f.window.fill(e, x.tx); err != nil {
@@ -151,7 +153,7 @@ func (x *run) item(it *Item) error {
 	x.db = it.Request.DB
 	selects := it.Request.Selects
 	mine := it.Origin == f.cfg.Node && f.cfg.Waiter != nil && !f.replaying
-	x.request, x.read, x.looked = 0, 0, keyspace.Tally{}
+	x.request, x.read, x.looked, x.purse.refused = 0, 0, keyspace.Tally{}, false
 	if mine {
 		x.request = it.Seq
 		x.start()
@@ -238,8 +240,6 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	switch {
 	case !write && x.request == 0:
 		return command.Reply{}, nil // who wants to know reads for himself
-	case write && x.written() > f.most:
-		return command.Fail(command.ErrBusy), nil
 	case !write && (x.read > f.mostRead || x.readAll > 2*f.mostRead):
 		return command.Fail(command.ErrReplyTooLarge), nil
 	}
@@ -251,11 +251,13 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	// Each command has its own sequence: what one draws does not depend on
 	// whether those before it ran.
 	f.source.Seed(x.seed, uint64(op)*0x9e3779b97f4a7c15)
-	if !write {
+	var reply command.Reply
+	var err error
+	if write {
+		reply, err = x.purse.pay(spec, &f.call, args)
+	} else {
 		x.tx.Tally() // of the writes before it
-	}
-	reply, err := spec.Run(&f.call, args)
-	if !write {
+		reply, err = spec.Run(&f.call, args)
 		x.looked.Add(x.tx.Tally())
 	}
 	if err != nil {
@@ -266,7 +268,9 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 		return command.Fail(err), nil
 	}
 	if write {
-		x.answered += int64(reply.Size())
+		size := int64(reply.Size())
+		x.answered += size
+		x.purse.spent += replyCopies * size
 	} else {
 		size := reply.Size()
 		x.read, x.readAll = x.read+size, x.readAll+size

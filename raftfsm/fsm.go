@@ -65,10 +65,10 @@ type FSM struct {
 	// table; raft does not send them again, but if it did, skipping is right.
 	opened    uint64
 	histories map[[16]byte]*history
-	broken    error // why the FSM does nothing more
-	replaying bool  // entries whose requests were answered before
-	most      int64 // mostWritten, but for tests
-	mostRead  int   // keyspace.MaxReply, but for tests
+	broken    error                    // why the FSM does nothing more
+	replaying bool                     // entries whose requests were answered before
+	budgetOf  func(*keyspace.Tx) int64 // command.BudgetOf, but for tests
+	mostRead  int                      // keyspace.MaxReply, but for tests
 
 	applied atomic.Uint64
 	level   atomic.Int64 // as readers see it; the state machine's own is in call
@@ -104,14 +104,6 @@ var (
 	_ raft.BatchingFSM = (*FSM)(nil)
 )
 
-// mostWritten is after how many bytes of rows, and of replies to writes, the writes
-// that follow in an entry are refused. An entry is in memory until all of it is
-// done, on every node, and some bytes of it can stand for megabytes: a thousand
-// COPYs. One that no node has the memory for would end them all, and again after
-// each restart. It is part of what an entry means, so it does not depend on the
-// machine.
-const mostWritten = 512 << 20
-
 // New makes the state machine over a table, which from now on only it
 // changes.
 func New(cfg Config) *FSM {
@@ -125,7 +117,7 @@ func New(cfg Config) *FSM {
 			os.Exit(1)
 		}
 	}
-	f := &FSM{cfg: cfg, histories: map[[16]byte]*history{}, most: mostWritten, mostRead: keyspace.MaxReply}
+	f := &FSM{cfg: cfg, histories: map[[16]byte]*history{}, budgetOf: command.BudgetOf, mostRead: keyspace.MaxReply}
 	f.call.Rand = rand.New(&f.source)
 	if err := f.load(); err != nil {
 		f.halt(err)

@@ -169,37 +169,6 @@ func TestFailedCommandIsUndoneAlone(t *testing.T) {
 	}
 }
 
-// An entry whose commands have written very much refuses further writes, on every
-// node alike, and the next entry takes them again.
-func TestAnEntryWritesOnlySoMuch(t *testing.T) {
-	members := []*member{newMember(t, alice), newMember(t, bob)}
-	logs := []*raft.Log{
-		entry(1, request(alice, 1, 1, cmd("SET", "k", strings.Repeat("v", 1000)))),
-		entry(2, request(alice, 1, 2, cmd("COPY", "k", "a"), cmd("COPY", "k", "b"), cmd("COPY", "k", "c"), cmd("STRLEN", "a")), request(bob, 1, 1, cmd("DEL", "k"))),
-		entry(3, request(alice, 1, 3, cmd("COPY", "k", "c"))),
-	}
-	for _, m := range members {
-		m.fsm.most = 1500
-		m.apply(logs...)
-	}
-	members[0].sameAs(members[1])
-	var got []string
-	for _, seq := range []uint64{2, 3} {
-		for _, r := range members[0].results[resultKey(1, seq)].Replies {
-			if r.Kind == command.KindInt {
-				r = command.BulkString(strconv.FormatInt(r.Int, 10))
-			}
-			got = append(got, r.Text())
-		}
-	}
-	if want := []string{"1", "1", command.ErrBusy.Error(), "1000", "1"}; !slices.Equal(got, want) {
-		t.Errorf("answers %q, want %q", got, want)
-	}
-	if members[0].get("c") == "" {
-		t.Error("what another client deletes in a full entry is gone")
-	}
-}
-
 // What a transaction, the reads or the writes of an entry answer together has a bound, and
 // whoever takes something away still finds it if it was not given to him.
 func TestRepliesOfAnEntryHaveABound(t *testing.T) {
@@ -207,7 +176,7 @@ func TestRepliesOfAnEntryHaveABound(t *testing.T) {
 	long := strings.Repeat("v", 1000)
 	for _, m := range members {
 		m.apply(entry(1, request(alice, 1, 1, cmd("SET", "a", long), cmd("SET", "b", long), cmd("SET", "c", long))))
-		m.fsm.most, m.fsm.mostRead = 1500, 1500
+		m.fsm.budgetOf, m.fsm.mostRead = budgetIs(4800), 1500
 		m.apply(entry(2,
 			request(alice, 1, 2, cmd("GET", "a"), cmd("GET", "a"), cmd("GET", "a"), cmd("SET", "d", "1")),
 			request(alice, 1, 3, cmd("GET", "a"), cmd("GETDEL", "a"), cmd("GETDEL", "b"), cmd("GETDEL", "c")),

@@ -159,6 +159,13 @@ func (s *session) emit(r command.Reply) {
 	if s.out == nil {
 		s.out = getBuffer()
 	}
+	if len(r.Elems) > 0 {
+		// A buffer that grows is there twice each time, and is copied in one go: nobody else runs meanwhile if
+		// the garbage collector is waiting, not even raft.
+		if size := r.Size(); size >= longReply {
+			s.out = append(make([]byte, 0, len(s.out)+size), s.out...)
+		}
+	}
 	s.out = wire.AppendReply(s.out, r, int(s.proto.Load()))
 	if len(s.out) >= pooledBuffer {
 		s.pushReplies()

@@ -62,6 +62,18 @@ func tightLoads() []tightLoad {
 	set := func(keys int, value string) func(client, i int) []string {
 		return func(client, i int) []string { return []string{"SET", strconv.Itoa((client*7919 + i) % keys), value} }
 	}
+	copying := func(_, i int) []string { return []string{"COPY", "source", fmt.Sprint("to", i), "REPLACE"} }
+	transaction := func(n int, command func(client, i int) []string) func(client, i int) []string {
+		return func(client, i int) []string {
+			switch i %= n + 2; i {
+			case 0:
+				return []string{"MULTI"}
+			case n + 1:
+				return []string{"EXEC"}
+			}
+			return command(client, i-1)
+		}
+	}
 	pause := func(p *os.Process, stopped, running time.Duration) {
 		_ = p.Signal(syscall.SIGSTOP) // if it has ended, that is noticed later
 		time.Sleep(stopped)
@@ -74,6 +86,19 @@ func tightLoads() []tightLoad {
 		{name: "unions of 2000 members", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union},
 		{name: "unions beside a follower that is away", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union, follower: away},
 		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
+		{name: "transactions that copy sorted sets", clients: 1, pipeline: 102, before: elements("ZADD", 200), command: transaction(100, copying)},
+		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 102, before: value(15 << 20), command: transaction(100, copying), follower: away},
+		{name: "transactions that read and copy", clients: 1, pipeline: 102, before: value(15 << 20), command: transaction(100, func(_, i int) []string {
+			return [][]string{{"GET", "source"}, copying(0, i)}[i/50]
+		})},
+		{name: "copies of more than there is memory", clients: 1, pipeline: 3, before: func(t *testing.T, c *rawClient) {
+			for i := range 1200 {
+				c.send("HSET", "source", strconv.Itoa(i), mb)
+				c.flush(t, 1)
+			}
+		}, command: func(_, i int) []string {
+			return [][]string{{"HLEN", "source"}, {"COPY", "source", "to"}, {"SET", "k", "v"}}[i%3]
+		}},
 		{name: "moves of 1 MB", clients: 50, pipeline: 16, command: always("LMOVE", "source", "source", "LEFT", "RIGHT"), before: func(t *testing.T, c *rawClient) {
 			c.send("RPUSH", "source", mb, mb)
 			c.flush(t, 1)
@@ -82,15 +107,9 @@ func tightLoads() []tightLoad {
 		{name: "values of 15 MB beside a follower that is away", clients: 1, pipeline: 1, command: set(10, huge), follower: away},
 		{name: "values of 15 MB from a crowd", clients: 200, pipeline: 1, command: set(10, huge)},
 		{name: "values of 1 MB from a crowd", clients: 1000, pipeline: 1, command: set(100, mb)},
-		{name: "transactions of 10 MB from a crowd", clients: 200, pipeline: 1000, command: func(client, i int) []string {
-			switch i % 1000 {
-			case 0:
-				return []string{"MULTI"}
-			case 999:
-				return []string{"EXEC"}
-			}
-			return []string{"SET", strconv.Itoa(client%10*1000 + i%1000), mb[:10<<10]}
-		}},
+		{name: "transactions of 10 MB from a crowd", clients: 200, pipeline: 1000, command: transaction(998, func(client, i int) []string {
+			return []string{"SET", strconv.Itoa(client%10*1000 + i), mb[:10<<10]}
+		})},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},

@@ -26,11 +26,17 @@ type maker struct {
 }
 
 func (t *Tx) maker(o *object, n int) *maker {
+	t.spend(int64(n) * laidCost)
 	return &maker{t: t, o: o, n: n}
 }
 
 // add puts a row behind those there are. Neither key nor value is kept.
 func (m *maker) add(key, value []byte) {
+	cost := int64(len(key) + len(value))
+	if len(m.rows) >= m.n {
+		cost += 2 * laidCost
+	}
+	m.t.spend(cost)
 	m.o.sum = m.o.sum.Add(storage.RowHash(key, value))
 	if m.rows == nil {
 		m.rows = make([]storage.Row, 0, m.n)

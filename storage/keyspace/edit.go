@@ -14,20 +14,23 @@ type edit struct {
 	copies rowCopies
 }
 
-// edit is for about n changes.
+// edit is for n changes at most.
 func (t *Tx) edit(o *object, n int64) edit {
+	t.spend(n * (laidCost + rowCost))
 	return edit{t: t, o: o, rows: make([]storage.Row, 0, n)}
 }
 
 // put is putRow.
 func (e *edit) put(key, old []byte, had bool, value []byte) {
 	if e.o.sumUp(key, old, had, value) {
+		e.t.spend(int64(len(key) + len(value)))
 		e.rows = append(e.rows, e.copies.of(key, value))
 	}
 }
 
 // drop is dropRow.
 func (e *edit) drop(key, old []byte) {
+	e.t.spend(int64(len(key)))
 	e.o.sum = e.o.sum.Sub(storage.RowHash(key, old))
 	e.rows = append(e.rows, storage.Row{Key: e.copies.of(key, nil).Key})
 }

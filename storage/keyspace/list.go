@@ -135,8 +135,9 @@ func (t *Tx) LPop(key []byte, left bool, n int64) (elements [][]byte, ok bool, e
 		from, stay = o.count-n, 0
 	}
 	size := 0
-	elements = make([][]byte, 0, min(n, 1<<16))
+	elements = make([][]byte, 0, min(n, 1<<12))
 	t.lwalk(o, from, n, false, func(e []byte) bool {
+		t.Hold(1, len(e))
 		size += len(e) + poppedCost
 		elements = append(elements, e)
 		return size <= MaxReply
@@ -153,8 +154,9 @@ func (t *Tx) LPop(key []byte, left bool, n int64) (elements [][]byte, ok bool, e
 	return elements, true, nil
 }
 
-// slice gives n elements from an offset.
+// slice gives n elements from an offset, which are to be borrowed if they may be many.
 func (t *Tx) slice(o *object, from, n int64) [][]byte {
+	t.Hold(n, 0)
 	out := make([][]byte, 0, n)
 	t.lwalk(o, from, n, false, func(e []byte) bool {
 		out = append(out, e)

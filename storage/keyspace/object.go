@@ -272,12 +272,12 @@ func (t *Tx) store(o *object) {
 		*t.hash, r.Hash = t.hash.Sub(h), r.Hash.Sub(h)
 	}
 	if id := o.rowsID(); o.stored == nil || id != o.storedID {
-		t.w.Set(scanRow(o.row, o.head), o.owned())
+		t.setRow(scanRow(o.row, o.head), o.owned())
 	}
 	t.indexTimes(o, &r)
 	h := storage.RowHash(o.row, value)
 	*t.hash, r.Hash = t.hash.Add(h), r.Hash.Add(h)
-	t.w.Set(key, value)
+	t.setRow(key, value)
 	t.w.SetRoom(o.slot, r)
 	o.stored = value
 	o.noteIndexes()
@@ -295,10 +295,10 @@ func (t *Tx) indexTimes(o *object, r *storage.Room) {
 	}
 	if gone := o.gone(); gone != o.storedGone || (gone != 0 && (o.expire == 0) != (o.storedExpire == 0)) {
 		if o.storedGone != 0 && o.storedGone != gone {
-			t.w.Delete(timeRow(rowExpiry, o.storedGone, o.row, o.head))
+			t.deleteRow(timeRow(rowExpiry, o.storedGone, o.row, o.head))
 		}
 		if gone != 0 {
-			t.w.Set(timeRow(rowExpiry, gone, o.row, o.head), o.goneBy())
+			t.setRow(timeRow(rowExpiry, gone, o.row, o.head), o.goneBy())
 		}
 		if o.storedGone == 0 {
 			t.timed++
@@ -306,10 +306,10 @@ func (t *Tx) indexTimes(o *object, r *storage.Room) {
 	}
 	if wake := o.wake(); wake != o.storedWake {
 		if o.storedWake != 0 {
-			t.w.Delete(timeRow(rowWake, o.storedWake, o.row, o.head))
+			t.deleteRow(timeRow(rowWake, o.storedWake, o.row, o.head))
 		}
 		if wake != 0 {
-			t.w.Set(timeRow(rowWake, wake, o.row, o.head), nil)
+			t.setRow(timeRow(rowWake, wake, o.row, o.head), nil)
 		}
 	}
 }
@@ -353,15 +353,15 @@ func (t *Tx) remove(o *object) {
 			r.Expires--
 		}
 		if o.storedGone != 0 {
-			t.w.Delete(timeRow(rowExpiry, o.storedGone, o.row, o.head))
+			t.deleteRow(timeRow(rowExpiry, o.storedGone, o.row, o.head))
 		}
 		if o.storedWake != 0 {
-			t.w.Delete(timeRow(rowWake, o.storedWake, o.row, o.head))
+			t.deleteRow(timeRow(rowWake, o.storedWake, o.row, o.head))
 		}
 		h := storage.RowHash(o.row, o.stored)
 		*t.hash, r.Hash = t.hash.Sub(h), r.Hash.Sub(h)
-		t.w.Delete(scanRow(o.row, o.head))
-		t.w.Delete(o.row)
+		t.deleteRow(scanRow(o.row, o.head))
+		t.deleteRow(o.row)
 		t.w.SetRoom(o.slot, r)
 	}
 	if o.typ == Stream {
@@ -376,7 +376,7 @@ func (t *Tx) discard(o *object) {
 	if !o.apart {
 		return
 	}
-	t.w.Set(appendID(nil, rowGarbage, o.id), rowsOf(o.typ))
+	t.setRow(appendID(nil, rowGarbage, o.id), rowsOf(o.typ))
 }
 
 // rowsOf gives the first bytes of the rows that an object of a type has of its
@@ -403,7 +403,7 @@ func (t *Tx) putRow(o *object, key, old []byte, had bool, value []byte) {
 	if o.sumUp(key, old, had, value) {
 		var one rowCopies
 		r := one.of(key, value)
-		t.w.Set(r.Key, r.Value)
+		t.setRow(r.Key, r.Value)
 	}
 }
 
@@ -422,7 +422,7 @@ func (o *object) sumUp(key, old []byte, had bool, value []byte) (changed bool) {
 // dropRow deletes a row of an object's own.
 func (t *Tx) dropRow(o *object, key, old []byte) {
 	o.sum = o.sum.Sub(storage.RowHash(key, old))
-	t.w.Delete(bytes.Clone(key))
+	t.deleteRow(bytes.Clone(key))
 }
 
 // apartAs gives the object rows of its own, still empty.

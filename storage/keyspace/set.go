@@ -115,6 +115,7 @@ func (t *Tx) SRemAll(key []byte, members [][]byte) (removed int64, err error) {
 
 // keepMembers is SRemAll in time that what stays takes, and a look at each.
 func (t *Tx) keepMembers(o *object, gone [][]byte) (removed int64, err error) {
+	t.Hold(o.count, 0)
 	doomed := setOf(gone)
 	var stay [][]byte
 	prefix := appendID(nil, rowSet, o.id)

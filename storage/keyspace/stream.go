@@ -367,9 +367,11 @@ func (t *Tx) keepEntries(o *object, n int64) error {
 		id    StreamID
 		value []byte
 	}
+	t.Hold(n, 0)
 	stay := make([]entry, 0, n)
 	t.xwalk(o, o.first, MaxStreamID, true, func(id StreamID, v []byte) bool {
 		if int64(len(stay)) < n {
+			t.Hold(0, len(v))
 			stay = append(stay, entry{id, bytes.Clone(v)})
 		}
 		return int64(len(stay)) < n

@@ -114,6 +114,7 @@ type Tx struct {
 	tally    Tally              // readers
 	counted  *object            // readers: that the tally has last
 	limit    limited            // readers: see Within
+	budget   budget             // writers: see Afford
 	expected expected           // see Expect
 	lapsed   int64              // writers: see Lapsed
 	timed    int64              // writers: see Timed

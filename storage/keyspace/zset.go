@@ -195,6 +195,7 @@ func (t *Tx) ZRemAll(key []byte, members [][]byte) (removed int64, err error) {
 
 // keepScored is ZRemAll in time that what stays takes, and a look at each.
 func (t *Tx) keepScored(o *object, gone [][]byte) (removed int64, err error) {
+	t.Hold(o.count, 0)
 	doomed := setOf(gone)
 	var stay []Scored
 	defer t.Borrow()()
@@ -234,6 +235,7 @@ func (t *Tx) ZRemNeighbours(key []byte, members []Scored) (removed int64, err er
 		first, last = last, first
 	}
 	if o.most(len(members)) {
+		t.Hold(o.count-int64(len(members)), 0)
 		stay := make([]Scored, 0, int(o.count)-len(members))
 		keep := func(m []byte, score float64) bool { stay = append(stay, Scored{m, score}); return true }
 		defer t.Borrow()()

@@ -91,6 +91,28 @@ func combine(c *command.Call, op operation, ops []operand, aggregate func(a, b f
 	}
 }
 
+// result is the members of a combination that is to be stored.
+type result[T any] struct {
+	c       *command.Call
+	held    int64 // so many are held already
+	members []T
+}
+
+// newResult refuses at once what the sizes of the operands show to be too large.
+func newResult[T any](c *command.Call, op operation, ops []operand) *result[T] {
+	n := least(op, ops)
+	c.Hold(n, 0)
+	return &result[T]{c: c, held: n, members: make([]T, 0, n)}
+}
+
+func (r *result[T]) add(member T, bytes int) (more bool) {
+	r.members = append(r.members, member)
+	beyond := max(int64(len(r.members))-r.held, 0)
+	r.held += beyond
+	r.c.Hold(beyond, bytes)
+	return true
+}
+
 // least is how many members a result has at least.
 func least(op operation, ops []operand) (n int64) {
 	switch op {

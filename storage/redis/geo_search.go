@@ -235,6 +235,7 @@ func (s *geoSearch) find(c *command.Call, key []byte) (out []geoFound, err error
 			}
 			p := placeOf(score)
 			if d, ok := s.holds(p); ok {
+				c.Hold(2, len(m)) // with its place, and again as it is stored
 				out = append(out, geoFound{keyspace.Scored{Member: m, Score: score}, p, d})
 				if s.store == nil && !size.add(m) {
 					return false

@@ -2,8 +2,10 @@ package redis_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,6 +26,16 @@ type large struct {
 	n     int
 	index uint64
 	now   int64
+}
+
+func newLarge(t *testing.T, n int) *large {
+	l := &large{t: t, disk: openSized(t, t.TempDir(), 16<<30), table: command.NewTable(redis.Commands()), n: n, now: 1_700_000_000_000}
+	t.Cleanup(func() {
+		if err := l.disk.db.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return l
 }
 
 func (l *large) do(args ...string) (command.Reply, time.Duration) {
@@ -54,21 +66,11 @@ func (l *large) fill(key string, head []string, element func(i int) []string) {
 	}
 }
 
-// What stops the state machine for how long, with keys of a million elements,
-// and what the whole process works for it:
-// PARLOR_LARGE=1000000 go test -run LargeKeys -timeout 60m -v, PARLOR_LARGE_ONLY names commands. Without it the keys are small,
-// and only the answers count.
-func TestLargeKeys(t *testing.T) {
-	t.Parallel()
-	n := 1500 // more than make a run of rows
-	if s := os.Getenv("PARLOR_LARGE"); s != "" {
-		var err error
-		if n, err = strconv.Atoi(s); err != nil {
-			t.Fatalf("PARLOR_LARGE: %v", err)
-		}
-	}
-	l := &large{t: t, disk: openSized(t, t.TempDir(), 16<<30), table: command.NewTable(redis.Commands()), n: n, now: 1_700_000_000_000}
-	name := func(i int) string { return fmt.Sprintf("element:%08d", i*7919%n) }
+func (l *large) name(i int) string { return fmt.Sprintf("element:%08d", i*7919%l.n) }
+
+// kinds make the keys that cases are about.
+func (l *large) kinds() map[string]func(key string) {
+	n, name := l.n, l.name
 	kinds := map[string]func(key string){
 		"hash": func(key string) {
 			l.fill(key, []string{"HSET", key}, func(i int) []string { return []string{name(i), "value"} })
@@ -89,7 +91,7 @@ func TestLargeKeys(t *testing.T) {
 				if i == n/2 || i == n-1 {
 					l.do("APPEND", key, b.String())
 					b.Reset()
-					l.disk.checkpoint(t)
+					l.disk.checkpoint(l.t)
 				}
 			}
 		},
@@ -97,7 +99,7 @@ func TestLargeKeys(t *testing.T) {
 			for i := range n {
 				l.do("XADD", key, fmt.Sprintf("%d-1", i+1), "field", "value")
 				if i == n/2 {
-					l.disk.checkpoint(t)
+					l.disk.checkpoint(l.t)
 				}
 			}
 		},
@@ -117,10 +119,6 @@ func TestLargeKeys(t *testing.T) {
 			l.do("SADD", fmt.Sprint("few ", i), name(i), "other")
 		}
 	}
-	many := []string{"SDIFFSTORE", "to", "k"}
-	for i := range 100 {
-		many = append(many, fmt.Sprint("few ", i))
-	}
 	kinds["group"] = func(key string) {
 		kinds["stream"](key)
 		l.do("XGROUP", "CREATE", key, "g", "0")
@@ -132,13 +130,25 @@ func TestLargeKeys(t *testing.T) {
 		kinds["group"](key)
 		l.do("XAUTOCLAIM", key, "g", "other", "0", strconv.Itoa(n/2-50), "COUNT", "100", "JUSTID")
 	}
+	return kinds
+}
+
+// largeCase is a command on the key "k".
+type largeCase struct {
+	kind string
+	want int64 // of the reply, if it is a number
+	args []string
+}
+
+func (l *large) cases() []largeCase {
+	n, name := l.n, l.name
+	many := []string{"SDIFFSTORE", "to", "k"}
+	for i := range 100 {
+		many = append(many, fmt.Sprint("few ", i))
+	}
 	size := int64(n * len(name(0))) // of the string
 	half, most := strconv.Itoa(n/2), strconv.Itoa(n-10)
-	for _, c := range []struct {
-		kind string
-		want int64 // of the reply, if it is a number
-		args []string
-	}{
+	return []largeCase{
 		{"hash", 1, []string{"EXPIRE", "k", "100"}}, {"hash", 0, []string{"RENAME", "k", "to"}}, {"hash", 1, []string{"DEL", "k"}}, {"hash", 1, []string{"UNLINK", "k"}}, {"hash", 0, []string{"SET", "k", "v"}}, {"hash", 1, []string{"COPY", "k", "to"}}, {"hash", 0, []string{"FLUSHALL"}},
 		{"set", 1, []string{"DEL", "k"}}, {"set", int64(n), []string{"SUNIONSTORE", "to", "k", "absent"}}, {"set", int64(n), []string{"SINTERSTORE", "to", "k", "k"}}, {"set", int64(n), []string{"SDIFFSTORE", "to", "k", "absent"}}, {"set", 0, []string{"SDIFFSTORE", "to", "k", "k"}}, {"set", 0, []string{"SPOP", "k", half}},
 		{"set", 10, []string{"SORT", "k", "ALPHA", "LIMIT", "0", "10", "STORE", "to"}}, {"set", int64(n), []string{"SORT", "k", "ALPHA", "STORE", "to"}},
@@ -149,8 +159,28 @@ func TestLargeKeys(t *testing.T) {
 		{"string", 1, []string{"DEL", "k"}}, {"string", 0, []string{"SETBIT", "k", "8", "1"}}, {"string", size + 3, []string{"APPEND", "k", "end"}}, {"string", size, []string{"SETRANGE", "k", "100", "new"}}, {"string", 0, []string{"BITFIELD", "k", "INCRBY", "u8", "#100", "1"}}, {"string", size, []string{"STRLEN", "k"}}, {"string", 0, []string{"GETRANGE", "k", "-100", "-1"}}, {"string", 1, []string{"GETBIT", "k", "9"}}, {"string", 1, []string{"COPY", "k", "to"}}, {"string", 0, []string{"RENAME", "k", "to"}}, {"string", 0, []string{"GET", "k"}}, {"string", size, []string{"BITOP", "AND", "to", "k", "k"}},
 		{"stream", 1, []string{"DEL", "k"}}, {"stream", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}}, {"stream", int64(n), []string{"XTRIM", "k", "MAXLEN", "0"}}, {"stream", 0, []string{"XADD", "k", "MAXLEN", "10", "*", "f", "v"}},
 		{"group", 1, []string{"XGROUP", "DESTROY", "k", "g"}}, {"group", int64(n), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}},
+		{"set", 0, []string{"SPOP", "k", strconv.Itoa(n / 4)}}, {"zset", int64(n / 10), []string{"ZREMRANGEBYRANK", "k", "1", strconv.Itoa(n / 10)}}, {"zset", int64(n), []string{"GEOSEARCHSTORE", "to", "k", "FROMLONLAT", "0", "0", "BYRADIUS", "30000", "km"}},
+		{"stream", int64(n - n/2), []string{"XTRIM", "k", "MAXLEN", half}},
 		{"group of two", int64(n - 100), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group of two", 100, []string{"XGROUP", "DELCONSUMER", "k", "g", "other"}},
-	} {
+	}
+}
+
+// What stops the state machine for how long, with keys of a million elements,
+// and what the whole process works for it:
+// PARLOR_LARGE=1000000 go test -run LargeKeys -timeout 60m -v, PARLOR_LARGE_ONLY names commands. Without it the keys are small,
+// and only the answers count.
+func TestLargeKeys(t *testing.T) {
+	t.Parallel()
+	n := 1500 // more than make a run of rows
+	if s := os.Getenv("PARLOR_LARGE"); s != "" {
+		var err error
+		if n, err = strconv.Atoi(s); err != nil {
+			t.Fatalf("PARLOR_LARGE: %v", err)
+		}
+	}
+	l := newLarge(t, n)
+	kinds := l.kinds()
+	for _, c := range l.cases() {
 		if kinds[c.kind] == nil {
 			t.Fatal(c.kind)
 		}
@@ -172,7 +202,46 @@ func TestLargeKeys(t *testing.T) {
 		l.do("FLUSHALL")
 		l.disk.checkpoint(t)
 	}
-	if err := l.disk.db.Close(); err != nil {
-		t.Fatal(err)
+}
+
+// A key may be larger than memory, so no write takes much before it has counted it. This test has the process to itself.
+func TestWritesCountWhatTheyTake(t *testing.T) {
+	const budget = 16 << 10
+	const steps = 300 << 10 // bytes that the steps of walks take besides; less than a slice of all elements
+	l := newLarge(t, 15_000)
+	kinds, cases := l.kinds(), l.cases()
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		kinds[kind]("k")
+		l.disk.checkpoint(t) // or the first walk would put rows in order
+		for _, c := range cases {
+			raw := command.New(c.args...)
+			spec := l.table.Find(raw[0])
+			if c.kind != kind || !spec.Is(command.Write) {
+				continue
+			}
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, done := l.disk.attempt(spec, command.Call{Now: l.now, Index: l.index + 1}, raw, budget)
+			runtime.ReadMemStats(&after)
+			// What a difference has walked is garbage at once, and a string has 16 MB at most.
+			bounded := c.args[0] == "BITOP" || c.args[0] == "SDIFFSTORE" && done
+			if took := after.TotalAlloc - before.TotalAlloc; took > steps && !bounded {
+				t.Errorf("%.60q has taken %d KB with a budget of %d", c.args, took>>10, budget>>10)
+			}
+		}
+		l.do("FLUSHALL")
+	}
+}
+
+func TestMillionsAreNotSortedForAReply(t *testing.T) {
+	t.Parallel()
+	l := newLarge(t, 1<<21+1)
+	l.do(append([]string{"RPUSH", "k"}, make([]string, l.n)...)...)
+	raw := command.New("SORT_RO", "k", "LIMIT", "0", "1")
+	if r := l.disk.run(t, l.table.Find(raw[0]), command.Call{Now: l.now}, raw); !strings.Contains(r.Text(), "are not sorted for a reply") {
+		t.Errorf("the answer is %s", show(r))
+	}
+	if r, _ := l.do("SORT_RO", "k", "BY", "nosort", "LIMIT", "0", "1"); r.Len() != 1 {
+		t.Errorf("the first one as it is kept: %s", show(r))
 	}
 }

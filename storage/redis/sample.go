@@ -22,11 +22,12 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 		return sampleAgain(c, -n, s)
 	}
 	if n*3 < size && n <= size {
-		return sampleSome(n, s)
+		return sampleSome(c, n, s)
 	}
 	var items []item
 	var found gathered
 	err := s.all(func(a, b []byte) bool {
+		c.Hold(2, len(a)+len(b))
 		items = append(items, item{a, b})
 		return found.add(a) && found.add(b)
 	})
@@ -60,7 +61,8 @@ func sampleAgain(c *command.Call, n int64, s sampler) ([]item, error) {
 }
 
 // sampleSome draws until there are n different items, of many.
-func sampleSome(n int64, s sampler) ([]item, error) {
+func sampleSome(c *command.Call, n int64, s sampler) ([]item, error) {
+	c.Hold(2*n, 0)
 	items := make([]item, 0, n)
 	seen := make(map[string]struct{}, n)
 	var found gathered
@@ -70,6 +72,7 @@ func sampleSome(n int64, s sampler) ([]item, error) {
 			return nil, err
 		}
 		if _, ok := seen[string(a)]; !ok {
+			c.Hold(0, 2*len(a)+len(b))
 			seen[string(a)] = struct{}{}
 			items = append(items, item{a, b})
 			if !found.add(a) || !found.add(b) {

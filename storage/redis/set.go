@@ -209,10 +209,10 @@ func combineSetsStore(op operation) handler {
 		if err != nil {
 			return command.Reply{}, err
 		}
-		out := make([][]byte, 0, least(op, ops))
-		combine(c, op, ops, addScores, func(m keyspace.Scored) bool { out = append(out, m.Member); return true })
+		out := newResult[[]byte](c, op, ops)
+		combine(c, op, ops, addScores, func(m keyspace.Scored) bool { return out.add(m.Member, len(m.Member)) })
 		c.Delete(args[1])
-		n, err := c.SAddAll(args[1], out)
+		n, err := c.SAddAll(args[1], out.members)
 		return command.Int(n), err
 	}
 }

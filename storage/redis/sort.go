@@ -18,7 +18,14 @@ func sortCommands() []entry {
 	}
 }
 
-var errLookedUp = command.Errorf("ERR", "BY and GET stand for more than 64 MB, or GET for more than 1048576 values")
+// mostSorted is how many elements are sorted for a reply: they take about as much memory as the longest reply. Those
+// that are stored count for the budget of their entry.
+const mostSorted = 1 << 21
+
+var (
+	errLookedUp = command.Errorf("ERR", "BY and GET stand for more than 64 MB, or GET for more than 1048576 values")
+	errSorted   = command.Errorf("ERR", "more than 2097152 elements are not sorted for a reply: keep them in a sorted set, or STORE them")
+)
 
 // sorting is what SORT is asked for.
 type sorting struct {
@@ -105,11 +112,16 @@ func (s *sorting) find(c *command.Call, pattern, element []byte) (value []byte, 
 
 // elementsOf gives the first elements of a list, set or sorted set as they are kept, or from the last
 // one on if reverse; most negative: all.
-func elementsOf(c *command.Call, key []byte, reverse bool, most int64) (out [][]byte, err error) {
+func (s *sorting) elementsOf(c *command.Call, key []byte, reverse bool, most int64) (out [][]byte, err error) {
+	tooMany := false
 	add := func(e []byte) bool {
 		if most >= 0 && int64(len(out)) >= most {
 			return false
 		}
+		if tooMany = s.store == nil && len(out) == mostSorted; tooMany {
+			return false
+		}
+		c.Hold(2, len(e)) // and a sortItem
 		out = append(out, e)
 		return true
 	}
@@ -123,6 +135,9 @@ func elementsOf(c *command.Call, key []byte, reverse bool, most int64) (out [][]
 		err = c.ZEach(key, math.Inf(-1), math.Inf(1), reverse, func(m []byte, _ float64) bool { return add(m) })
 	default:
 		err = command.ErrWrongType
+	}
+	if tooMany {
+		return nil, errSorted
 	}
 	return out, err
 }
@@ -236,13 +251,13 @@ func sortElements(readOnly bool) handler {
 			unsorted, s.by, s.alpha = false, nil, true // stored must be the same on every node
 		}
 		if unsorted {
-			elements, err := elementsOf(c, args[1], s.desc, s.last())
+			elements, err := s.elementsOf(c, args[1], s.desc, s.last())
 			if err != nil {
 				return command.Reply{}, err
 			}
 			return s.answer(c, s.limit(elements))
 		}
-		elements, err := elementsOf(c, args[1], false, -1)
+		elements, err := s.elementsOf(c, args[1], false, -1)
 		if err != nil {
 			return command.Reply{}, err
 		}

@@ -3,6 +3,7 @@ package redis_test
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -65,6 +66,15 @@ func (n *node) run(t *testing.T, spec *command.Spec, call command.Call, args [][
 	return reply
 }
 
+// attempt runs a write with a budget and takes it back, whether it was done or not.
+func (n *node) attempt(spec *command.Spec, call command.Call, args [][]byte, budget int64) (spent int64, done bool) {
+	hash := n.db.State().Hash
+	batch := n.db.Begin()
+	defer batch.Abort()
+	call.Tx = keyspace.NewWriter(batch, call.Now, call.Index, &hash)
+	return call.Afford(budget, func() { _, _ = spec.Run(&call, args) })
+}
+
 func (n *node) checkpoint(t *testing.T) {
 	t.Helper()
 	c, err := n.db.Freeze()
@@ -78,8 +88,8 @@ func (n *node) checkpoint(t *testing.T) {
 	}
 }
 
-// A node that writes checkpoints, collects garbage and starts anew answers as
-// a table in memory does, and has the same hash.
+// A node that writes checkpoints, collects garbage and starts anew answers as a table in memory does, and has the
+// same hash. Each write was ended for its budget before, anywhere.
 func TestOnTheTableOfANode(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
@@ -96,8 +106,17 @@ func TestOnTheTableOfANode(t *testing.T) {
 			if spec == nil || !spec.ArityOK(len(raw)) {
 				continue
 			}
-			call := command.Call{Now: memory.state.Now, Index: memory.state.Index, Rand: rand.New(rand.NewPCG(seed, uint64(i)))}
-			if got := show(disk.run(t, spec, call, raw).Unpacked()); got != want {
+			call := func() command.Call {
+				return command.Call{Now: memory.state.Now, Index: memory.state.Index, Rand: rand.New(rand.NewPCG(seed, uint64(i)))}
+			}
+			if spec.Is(command.Write) {
+				if spent, _ := disk.attempt(spec, call(), raw, math.MaxInt64); spent > 1 {
+					if _, done := disk.attempt(spec, call(), raw, 1+m.R.Int64N(spent-1)); done {
+						t.Fatalf("seed %d, command %d: %q takes %d bytes, and less the second time", seed, i, args, spent)
+					}
+				}
+			}
+			if got := show(disk.run(t, spec, call(), raw).Unpacked()); got != want {
 				t.Fatalf("seed %d, command %d: %q\non disk   %s\nin memory %s", seed, i, args, got, want)
 			}
 			switch m.R.IntN(150) {

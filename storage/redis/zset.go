@@ -307,6 +307,7 @@ func take(c *command.Call, key []byte, n int64, highest bool) ([]keyspace.Scored
 	var out []keyspace.Scored
 	var found gathered
 	err := c.ZEachRank(key, 0, n, highest, func(m []byte, score float64) bool {
+		c.Hold(1, len(m))
 		out = append(out, keyspace.Scored{Member: m, Score: score})
 		return found.add(m)
 	})

@@ -163,9 +163,9 @@ func zcombineStore(op operation) handler {
 		if err != nil {
 			return command.Reply{}, err
 		}
-		out := make([]keyspace.Scored, 0, least(op, ops))
-		combineScored(c, op, ops, o, func(m keyspace.Scored) bool { out = append(out, m); return true })
-		return storeScored(c, args[1], out)
+		out := newResult[keyspace.Scored](c, op, ops)
+		combineScored(c, op, ops, o, func(m keyspace.Scored) bool { return out.add(m, len(m.Member)) })
+		return storeScored(c, args[1], out.members)
 	}
 }
 

@@ -154,6 +154,7 @@ func (z *zspan) collect(c *command.Call, key []byte) ([]keyspace.Scored, error) 
 			return false
 		}
 		left--
+		c.Hold(1, len(m))
 		out = append(out, keyspace.Scored{Member: m, Score: score})
 		return !z.answers || found.add(m)
 	})

@@ -1,0 +1,40 @@
+package command
+
+import (
+	"strconv"
+
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
+
+// MemoryKey is a hash in database 0: the id of each member of the group, and how many bytes of memory it has.
+const MemoryKey = "system:memory"
+
+const (
+	// usualMemory is what a group is taken to have whose members have not told.
+	usualMemory = 1 << 30
+	// A budget has room for the longest command. What fills the largest one takes longer than clients wait.
+	leastBudget, mostBudget = 128 << 20, 2 << 30
+)
+
+// BudgetOf tells how many bytes of memory the commands of one log entry may take (keyspace.Tx.Afford): three
+// eighths of what the smallest member has. It follows from the state, so all members refuse the same commands.
+func BudgetOf(tx *keyspace.Tx) int64 {
+	smallest := int64(0)
+	tx.Select(0)
+	_ = tx.HEach([]byte(MemoryKey), func(_, value []byte) bool { // nobody but members writes it
+		if n, _ := strconv.ParseInt(string(value), 10, 64); n > 0 && (smallest == 0 || n < smallest) {
+			smallest = n
+		}
+		return true
+	})
+	if smallest == 0 {
+		smallest = usualMemory
+	}
+	return min(max(smallest/8*3, leastBudget), mostBudget)
+}
+
+// ErrBudget is the answer to a command that by itself takes more than the budget.
+func ErrBudget(budget int64) *Error {
+	return Errorf("OOM", "this command would take more than the "+strconv.FormatInt(budget>>20, 10)+" MB of memory that the group's smallest node has for it, "+
+		"nothing was changed: do it in parts, by ranges or counts, or give all nodes more memory")
+}

@@ -121,6 +121,7 @@ func (b *inbox) clear() {
 type writtenRows interface {
 	Written() int64
 	Yield() int64
+	Heavy() int64
 }
 
 // batcher makes log entries while this member leads.
@@ -135,6 +136,9 @@ type batcher struct {
 	outrun func() bool // writers should wait a moment for the checkpoint
 	rows   writtenRows
 	copies copyWindow
+	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
+	copied chan struct{}
+	padded int64 // what rows.Heavy was when the last entry went
 
 	writeNothing func() raft.ApplyFuture // see Node.writeNothing
 
@@ -150,6 +154,7 @@ func (b *batcher) run(ctx context.Context) error {
 	defer b.pending.enough(0) // for who takes them then
 	slots := make(chan struct{}, b.limits.EntriesInFlight)
 	scratch := batch{}
+	b.copied, b.padded = nil, b.rows.Heavy()
 	for {
 		select {
 		case slots <- struct{}{}:
@@ -165,7 +170,15 @@ func (b *batcher) run(ctx context.Context) error {
 		started, before := time.Now(), b.rows.Written()
 		b.pad(len(entry))
 		future := b.raft.ApplyLog(raft.Log{Data: entry}, 0)
+		var copied chan struct{}
+		if copies > 0 {
+			copied = make(chan struct{})
+			b.copied = copied
+		}
 		go func() {
+			if copied != nil {
+				defer close(copied)
+			}
 			if err := future.Error(); err != nil {
 				cancel(err)
 			}
@@ -181,12 +194,15 @@ func (b *batcher) run(ctx context.Context) error {
 	}
 }
 
-// pad writes the empty entries that one of so many bytes comes behind: see logEntryMost. If
-// raft refuses them, it refuses that one too.
+// pad writes the empty entries that one of so many bytes comes behind: for its own size (see logEntryMost), and for
+// the memory that those before it have taken, so that a follower is not given several such at a time (see
+// applyAhead). If raft refuses them, it refuses that one too.
 func (b *batcher) pad(size int) {
-	for range size / logEntryMost {
+	heavy := b.rows.Heavy()
+	for range max(size/logEntryMost, int(min(heavy-b.padded, int64(max(b.limits.appendMost, applyAhead))))) {
 		b.writeNothing()
 	}
+	b.padded = heavy
 }
 
 // batch is what goes into one entry, kept to use its memory again.
@@ -279,6 +295,12 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 	}
 	if s.items == 0 {
 		return nil
+	}
+	if s.load.copies > 0 && b.copied != nil {
+		select { // only then can the brake know what those have come to
+		case <-b.copied:
+		case <-ctx.Done():
+		}
 	}
 	b.brake(ctx, b.weight(s.load))
 	parts := make([][]byte, 0, len(s.chunks)+1)

@@ -85,3 +85,20 @@ func TestASmallEntryDoesNotUndoWhatWasFoundOutAboutCopies(t *testing.T) {
 		t.Errorf("after a large copy, %d fit", w.size())
 	}
 }
+
+// A follower is given some entries at a time, and the leader has two under way: not of those that fill the memory.
+func TestEntriesThatTakeMuchMemoryComeOneAtATime(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	m := g.members[0]
+	g.do(m, "SET", "large", strings.Repeat("v", 8<<20))
+	heavy := command.Request{Commands: slices.Repeat([]command.Args{command.New("COPY", "large", "k")}, applyAhead)}
+	last := uint64(0)
+	for _, r := range m.Propose(t.Context(), slices.Repeat([]command.Request{heavy}, 4)) {
+		must(t, r.Err)
+		if last > 0 && r.Index-last < applyAhead {
+			t.Errorf("entries %d and %d have each copied %d MB", last, r.Index, 8*applyAhead)
+		}
+		last = r.Index
+	}
+}

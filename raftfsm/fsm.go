@@ -77,6 +77,7 @@ type FSM struct {
 	timed   atomic.Int64
 	written atomic.Int64
 	yield   atomic.Int64
+	heavy   atomic.Int64
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
@@ -157,6 +158,9 @@ func (f *FSM) Written() int64 { return f.written.Load() }
 // Yield is how many such bytes commands have come to of late, each and beyond their own: the average
 // of an entry, which counts half with each further one.
 func (f *FSM) Yield() int64 { return f.yield.Load() }
+
+// Heavy counts, since the start, each full 8 MB of memory that the writes of one entry have taken.
+func (f *FSM) Heavy() int64 { return f.heavy.Load() }
 
 // Record turns on or off that Effects is told. What is committed after Record
 // has returned is told.

@@ -62,5 +62,8 @@ const headStart = 1.0 / 4
 func (db *DB) Outrun(beyond int64) bool {
 	part := db.pace.sincePressed(db.pressed())
 	active, may, most := db.used(beyond)
+	if most <= max(beyond/2, 1) { // the checkpoint alone has all that, or nearly: the next write may be as large
+		return true
+	}
 	return float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)
 }

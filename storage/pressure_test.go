@@ -154,3 +154,16 @@ func TestWritersDoNotOutrunACheckpoint(t *testing.T) {
 		}
 	}
 }
+
+// One write may take all the room there is. The next one waits although nothing was written since.
+func TestACheckpointThatHasAllTheRoomIsOutrun(t *testing.T) {
+	const large, rows = 64 << 10, 16
+	db := tempDB(t, Options{OverlayBudget: rows * large / 4, OverlayHard: rows * large / 2, CompactBytes: -1})
+	c := freezeBetween(t, db, rows, 0, large)
+	defer c.Release()
+	for beyond, want := range map[int64]bool{0: true, rows * large * 3 / 4: true, 2 * rows * large: false} {
+		if got := db.Outrun(beyond); got != want {
+			t.Errorf("for who may go %d KB beyond the limit, Outrun is %v", beyond>>10, got)
+		}
+	}
+}

@@ -89,7 +89,7 @@ func tightLoads() []tightLoad {
 		{name: "transactions that copy sorted sets", clients: 1, pipeline: 102, before: elements("ZADD", 200), command: transaction(100, copying)},
 		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 102, before: value(15 << 20), command: transaction(100, copying), follower: away},
 		{name: "transactions that read and copy", clients: 1, pipeline: 102, before: value(15 << 20), command: transaction(100, func(_, i int) []string {
-			return [][]string{{"GET", "source"}, copying(0, i)}[i/50]
+			return [][]string{{"GET", "source"}, copying(0, i)}[min(i/15, 1)]
 		})},
 		{name: "copies of more than there is memory", clients: 1, pipeline: 3, before: func(t *testing.T, c *rawClient) {
 			for i := range 1200 {

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/storage/redis/redistest"
 )
 
 func budgetIs(bytes int64) func(*keyspace.Tx) int64 {
@@ -76,5 +78,43 @@ func TestAnEntryTakesOnlySoMuch(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Any commands run out of budget anywhere, and others go on in the same entry. Members agree, whichever of them
+// carries the reads out and wherever their rows are.
+func TestCommandsThatAreEndedLeaveNothing(t *testing.T) {
+	t.Parallel()
+	maker := &redistest.Maker{R: rand.New(rand.NewPCG(1, 2)), Base: 100_000}
+	asks, other := newMember(t, alice), newMember(t, bob)
+	seq, refused := uint64(0), 0
+	for index := range uint64(300) {
+		var items []Item
+		for len(items) < 30 {
+			if args := cmd(maker.Command(maker.Pick(redistest.Templates...))...); asks.fsm.cfg.Table.Find(args[0]) != nil {
+				seq++
+				items = append(items, request(alice, 1, seq, args))
+			}
+		}
+		budget := budgetIs(1 << (10 + index%7))
+		for _, m := range []*member{asks, other} {
+			m.fsm.budgetOf = budget
+			m.apply(entry(1+index, items...))
+		}
+		for _, it := range items {
+			if code := asks.answers(it.Seq)[0]; code == "OOM" || code == "BUSY" {
+				refused++
+			}
+		}
+		if index%50 == 0 {
+			other.mustSnapshot()
+		}
+	}
+	if refused < 100 {
+		t.Errorf("only %d commands were refused", refused)
+	}
+	asks.settle().sameAs(other.settle())
+	if err := asks.db.View(Verify); err != nil {
+		t.Error(err)
 	}
 }

@@ -74,6 +74,7 @@ func benchFSM(b *testing.B, table *command.Table, rows int) *FSM {
 		if err != nil {
 			b.Fatal(err)
 		}
+		defer db.Hurry()() // nobody writes for whom it would rest
 		if err := c.Write(storage.Meta{Index: c.State().Index, Term: 1}); err != nil {
 			b.Fatal(err)
 		}

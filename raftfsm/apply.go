@@ -216,6 +216,7 @@ func (x *run) stop() (took time.Duration) {
 
 func (x *run) watchesHold(watches []command.Watch) bool {
 	for i := range watches {
+		x.tx.NextKey()
 		x.tx.Select(watches[i].DB)
 		if x.tx.Revision(watches[i].Key) != watches[i].Revision {
 			return false

@@ -109,6 +109,7 @@ type Tx struct {
 	objects  uint64             // objects named by this Tx so far
 	cache    map[string]*object // writers: by meta row, as stored
 	made     objects            // writers: those in cache
+	cached   int                // writers: bytes of their rows
 	last     *object            // readers: the object read last
 	first    object             // readers: memory for the one read first
 	tally    Tally              // readers
@@ -148,11 +149,20 @@ func (t *Tx) Forget() {
 	if t.made.n >= fewObjects {
 		t.reuseObjects()
 	}
+	t.NextKey()
 	if t.last == nil {
 		return
 	}
 	t.last = nil
 	t.first = object{row: t.first.row[:0]}
+}
+
+// NextKey is called between the keys of a command that reads any number of them, and has no StreamGroup open.
+// A writer keeps a copy of each string that it has looked at, and together they may be more than there is memory.
+func (t *Tx) NextKey() {
+	if t.cached >= MaxValue {
+		t.reuseObjects()
+	}
 }
 
 // NewWriter makes the window of one log entry's commands. index is the log
@@ -183,7 +193,7 @@ func (t *Tx) reuseObjects() {
 	}
 	clear(t.cache)
 	t.made.forget()
-	t.counted = nil
+	t.counted, t.cached = nil, 0
 }
 
 // Reset forgets what the Tx remembers of rows that were rolled back. Names of
@@ -277,6 +287,7 @@ func (t *Tx) loadIn(slot int, key []byte) *object {
 		t.last = o
 		return o
 	}
+	t.cached += len(o.stored)
 	t.cache[unsafe.String(unsafe.SliceData(o.row), len(o.row))] = o // nobody changes a row's key
 	return o
 }

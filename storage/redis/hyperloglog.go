@@ -399,6 +399,7 @@ func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
 func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
 	for _, key := range keys {
+		c.NextKey()
 		h, err := readHLL(c, key)
 		if err != nil {
 			return command.Reply{}, err
@@ -422,6 +423,7 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
 	out, dense := newHLL(), false
 	for i, key := range args[1:] {
+		c.NextKey()
 		h, err := readHLL(c, key)
 		if err != nil {
 			return command.Reply{}, err

@@ -57,6 +57,7 @@ func del(c *command.Call, args [][]byte) (command.Reply, error) {
 func exists(c *command.Call, args [][]byte) (command.Reply, error) {
 	n := int64(0)
 	for _, key := range args[1:] {
+		c.NextKey()
 		if c.Type(key) != keyspace.None {
 			n++
 		}

@@ -245,3 +245,35 @@ func TestMillionsAreNotSortedForAReply(t *testing.T) {
 		t.Errorf("the first one as it is kept: %s", show(r))
 	}
 }
+
+// A writer is given copies of what is in the data file. This test has the process to itself.
+func TestStringsThatWereLookedAtAreNotKept(t *testing.T) {
+	const keys, each = 40, 1 << 20
+	l := newLarge(t, keys)
+	var names []string
+	for i := range keys {
+		names = append(names, strconv.Itoa(i))
+		l.do("SET", names[i], strings.Repeat("v", each))
+	}
+	l.do(append([]string{"RPUSH", "names"}, names...)...)
+	l.disk.checkpoint(t)
+	inUse := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for _, args := range [][]string{append([]string{"EXISTS"}, names...), append([]string{"BITOP", "OR", "to"}, names...), {"SORT", "names", "BY", "*->field", "STORE", "to"}} {
+		raw, hash, before := command.New(args...), l.disk.db.State().Hash, inUse()
+		batch := l.disk.db.Begin()
+		call := command.Call{Tx: keyspace.NewWriter(batch, l.now, l.index+1, &hash), Now: l.now}
+		if _, err := l.table.Find(raw[0]).Run(&call, raw); err != nil {
+			t.Error(err)
+		}
+		if kept := inUse() - before; kept > keys*each/2 {
+			t.Errorf("%s keeps %d MB", args[0], kept>>20)
+		}
+		runtime.KeepAlive(call)
+		batch.Abort()
+	}
+}

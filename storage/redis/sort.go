@@ -92,6 +92,7 @@ func lookUp(c *command.Call, pattern, element []byte) (value []byte, ok bool) {
 	if IsHidden(key) {
 		return nil, false
 	}
+	c.NextKey()
 	var err error
 	if field != nil {
 		value, ok, err = c.HGet(key, field)

@@ -162,7 +162,7 @@ func (s *session) emit(r command.Reply) {
 	if len(r.Elems) > 0 {
 		// A buffer that grows is there twice each time, and is copied in one go: nobody else runs meanwhile if
 		// the garbage collector is waiting, not even raft.
-		if size := r.Size(); size >= longReply {
+		if size := wire.Length(&r); size >= longReply {
 			s.out = append(make([]byte, 0, len(s.out)+size), s.out...)
 		}
 	}

@@ -87,6 +87,21 @@ func AppendReply(b []byte, r command.Reply, proto int) []byte {
 	return append(b, r.Str...) // what Pack has collected
 }
 
+// Length is about how many bytes AppendReply appends: for strings and integers, and what consists of them, no fewer.
+func Length(r *command.Reply) int {
+	n := len("$-\r\n\r\n") + len(r.Str)
+	for number := max(r.Len(), -r.Int, int64(len(r.Str))); number > 0; number /= 10 {
+		n++
+	}
+	if r.Kind == command.KindDouble {
+		n += 12 // of 1 to 24 digits
+	}
+	for i := range r.Elems {
+		n += Length(&r.Elems[i])
+	}
+	return n
+}
+
 // appendTwos appends an array of arrays of two.
 func appendTwos(b []byte, elems []command.Reply, proto int) []byte {
 	b = appendHeader(b, '*', int64(len(elems)/2))

@@ -3,6 +3,8 @@ package wire
 import (
 	"bytes"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -93,6 +95,19 @@ func TestPacked(t *testing.T) {
 			if unpacked := AppendReply(nil, tc.packed.Unpacked(), proto); !bytes.Equal(unpacked, plain) {
 				t.Errorf("RESP%d: unpacked %q, plain %q", proto, unpacked, plain)
 			}
+		}
+	}
+}
+
+// A buffer of that length need not grow, and does not hide much that nobody counts.
+func TestLengthIsALittleMoreThanAReplyHas(t *testing.T) {
+	for _, element := range []command.Reply{
+		command.Int(0), command.Int(-12345), command.Null(), command.BulkString(""), command.BulkString(strings.Repeat("v", 1000)), command.Double(1234.5),
+		command.Array(command.BulkString("field"), command.BulkString("value")),
+	} {
+		r := command.Array(slices.Repeat([]command.Reply{element}, 1000)...)
+		if got, has := Length(&r), len(AppendReply(nil, r, RESP2)); got < has || got > 2*has {
+			t.Errorf("%d bytes are told for %d, of %q", got, has, AppendReply(nil, element, RESP2))
 		}
 	}
 }

@@ -1,16 +1,17 @@
 package command
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
-// MemoryKey is a hash in database 0: the id of each member of the group, and how many bytes of memory it has.
+// MemoryKey is a hash in database 0: the id of each member of the group, and how many bytes of memory it has, or 0.
 const MemoryKey = "system:memory"
 
 const (
-	// usualMemory is what a group is taken to have whose members have not told.
+	// usualMemory is what a member is taken to have that does not know.
 	usualMemory = 1 << 30
 	// A budget has room for the longest command. What fills the largest one takes longer than clients wait.
 	leastBudget, mostBudget = 128 << 20, 2 << 30
@@ -19,18 +20,14 @@ const (
 // BudgetOf tells how many bytes of memory the commands of one log entry may take (keyspace.Tx.Afford): three
 // eighths of what the smallest member has. It follows from the state, so all members refuse the same commands.
 func BudgetOf(tx *keyspace.Tx) int64 {
-	smallest := int64(0)
+	budget := int64(mostBudget) // also for what was written before members told
 	tx.Select(0)
 	_ = tx.HEach([]byte(MemoryKey), func(_, value []byte) bool { // nobody but members writes it
-		if n, _ := strconv.ParseInt(string(value), 10, 64); n > 0 && (smallest == 0 || n < smallest) {
-			smallest = n
-		}
+		memory, _ := strconv.ParseInt(string(value), 10, 64)
+		budget = min(budget, cmp.Or(memory, usualMemory)/8*3)
 		return true
 	})
-	if smallest == 0 {
-		smallest = usualMemory
-	}
-	return min(max(smallest/8*3, leastBudget), mostBudget)
+	return max(budget, leastBudget)
 }
 
 // ErrBudget is the answer to a command that by itself takes more than the budget.

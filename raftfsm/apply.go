@@ -129,7 +129,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.timed.Add(x.tx.Timed())
 	if x.next > 0 {
 		f.written.Add(x.written())
-		f.heavy.Add(x.purse.spent >> 23)
+		f.heavy.Add(x.purse.spent / heavyStep)
 		f.yield.Store(max((x.written()-int64(len(l.Data)))/int64(x.next), f.yield.Load()/2))
 	}
 	f.call.Tx = nil

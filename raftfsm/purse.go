@@ -13,6 +13,8 @@ const (
 	smallCost  = 64 << 10
 	// replyCopies is how often a reply is in memory on its way to the client.
 	replyCopies = 2
+	// heavyStep is the bytes that FSM.Heavy counts as one.
+	heavyStep = 8 << 20
 )
 
 // purse is what the writes of an entry may still take; bytes. What was undone stays spent: it has taken time.

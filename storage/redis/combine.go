@@ -94,7 +94,7 @@ func combine(c *command.Call, op operation, ops []operand, aggregate func(a, b f
 // result is the members of a combination that is to be stored.
 type result[T any] struct {
 	c       *command.Call
-	held    int64 // so many are held already
+	least   int64 // so many were held beforehand
 	members []T
 }
 
@@ -102,14 +102,16 @@ type result[T any] struct {
 func newResult[T any](c *command.Call, op operation, ops []operand) *result[T] {
 	n := least(op, ops)
 	c.Hold(n, 0)
-	return &result[T]{c: c, held: n, members: make([]T, 0, n)}
+	return &result[T]{c: c, least: n, members: make([]T, 0, n)}
 }
 
 func (r *result[T]) add(member T, bytes int) (more bool) {
 	r.members = append(r.members, member)
-	beyond := max(int64(len(r.members))-r.held, 0)
-	r.held += beyond
-	r.c.Hold(beyond, bytes)
+	if int64(len(r.members)) > r.least {
+		r.c.Hold(1, bytes)
+	} else {
+		r.c.Hold(0, bytes)
+	}
 	return true
 }
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -386,6 +388,32 @@ func TestUnfinishedCheckpointWithoutItsJournal(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The process before may have had just room for the rows of its checkpoint, laid in runs. If the next one needed
+// more for them, none would ever start.
+func TestAJournalTakesNoMoreMemoryThanARun(t *testing.T) {
+	const rows = 100_000
+	o := newOverlay()
+	for i := range rows {
+		o.set(row{fmt.Appendf(nil, "key %08d", i), []byte("value")})
+	}
+	var file bytes.Buffer
+	if err := (&journal{rows: newFiling(o)}).encode(&file, func(int) {}); err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	j, err := decodeJournal(file.Bytes()[len(journalMagic) : file.Len()-16])
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	j.rows.each(func(row) bool { n++; return true })
+	runtime.ReadMemStats(&after)
+	if took := (after.TotalAlloc - before.TotalAlloc) / rows; n != rows || took > runRowOverhead*5/4 {
+		t.Errorf("%d rows of %d took %d bytes each beside the file", n, rows, took)
 	}
 }
 

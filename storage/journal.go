@@ -23,7 +23,7 @@ import (
 //
 // The file: journalMagic, the incarnation of the data file it is for, the
 // State, the length (4 bytes) and the bytes of the Meta, the number of rows
-// (8). Each row: the length of the key (4), the length of the value plus one,
+// (8). Each row, in order: the length of the key (4), the length of the value plus one,
 // or 0 for a tombstone (8), key, value. At the end the XXH3-128 of all before
 // (16). Integers are big-endian.
 const journalMagic = "PARLJRN1"
@@ -143,10 +143,11 @@ func readJournal(path string) (*journal, error) {
 	return decodeJournal(data[len(journalMagic):n])
 }
 
-// decodeJournal: the rows stay in data.
+// decodeJournal: the rows stay in data, and take no more memory besides than those of a run. They
+// may have been one, and as many as the process before had room for.
 func decodeJournal(data []byte) (*journal, error) {
 	in := &slicer{b: data}
-	j, rows := new(journal), newOverlay()
+	j, rows := new(journal), &overlay{manyRows: manyRows}
 	copy(j.incarnation[:], in.take(incarnationSize))
 	if err := j.state.decode(in.take(stateSize)); err != nil {
 		return nil, errNoJournal
@@ -155,10 +156,11 @@ func decodeJournal(data []byte) (*journal, error) {
 	if n > maxJournalMeta || j.meta.decode(in.take(uint64(n))) != nil {
 		return nil, errNoJournal
 	}
+	var last []byte
 	for left := in.uint64(); left > 0 && !in.short; left-- {
 		keyLen, valueLen := in.uint32(), in.uint64()
 		r := row{key: in.take(uint64(keyLen))}
-		if len(r.key) == 0 || len(r.key) > MaxKey || valueLen > MaxValue+1 {
+		if bytes.Compare(r.key, last) <= 0 || len(r.key) > MaxKey || valueLen > MaxValue+1 {
 			return nil, errNoJournal
 		}
 		if valueLen > 0 {
@@ -167,9 +169,8 @@ func decodeJournal(data []byte) (*journal, error) {
 				r.value = noBytes
 			}
 		}
-		if !in.short {
-			rows.set(r)
-		}
+		rows.append(r)
+		last = r.key
 	}
 	if in.short || len(in.b) > 0 {
 		return nil, errNoJournal

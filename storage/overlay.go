@@ -129,6 +129,15 @@ func (o *overlay) set(r row) (former []byte, replaced bool) {
 	return former, replaced
 }
 
+// append is set for an overlay without an index that is filled in order, and by nothing else.
+func (o *overlay) append(r row) {
+	s := o.shelf(r.key)
+	s.placed.list.add(r)
+	s.rows++
+	o.rows++
+	o.bytes += int64(len(r.key)+len(r.value)) + runRowOverhead
+}
+
 // betterForgotten says whether a row that is deleted should leave no tombstone, if that has
 // nothing to hide: it was set once, and somebody has read in order since, and will again.
 // Of a row in a list something would stay all the same (forgotten), which no gap leads past.

@@ -54,6 +54,7 @@ func TestUnderPressureLargeRowsShareTransactions(t *testing.T) {
 	for name, press := range map[string]func() (int, int){
 		"half of the budget was written":   func() (int, int) { return run(t, rows+1, 4*rows) },
 		"half of what is left was written": func() (int, int) { return run(t, 5, rows+8) },
+		"nothing may be written":           func() (int, int) { return run(t, 0, rows/2) },
 	} {
 		written, free := press()
 		if written > rows/hasteFactor+2 {

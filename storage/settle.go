@@ -133,7 +133,10 @@ func (db *DB) pause(worked time.Duration) {
 // room is how much of half of what may be written since the freeze is left, as a
 // part of it; below 0 it is more.
 func (db *DB) room() float64 {
-	active, may, _ := db.used(0)
+	active, may, most := db.used(0)
+	if most == 1 { // nothing is written, because all writers wait
+		return 0
+	}
 	return 1 - 2*float64(active)/float64(may)
 }
 

@@ -129,11 +129,12 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.timed.Add(x.tx.Timed())
 	if x.next > 0 {
 		f.written.Add(x.written())
-		f.heavy.Add(x.purse.spent / heavyStep)
 		f.yield.Store(max((x.written()-int64(len(l.Data)))/int64(x.next), f.yield.Load()/2))
 	}
 	f.call.Tx = nil
 	f.commit(batch, l)
+	f.budget.Store(x.purse.budget)
+	f.heavy.Add(x.purse.spent / heavyStep) // who sees it sees the rows, too
 	f.tellEffects(x.recording)
 	return nil
 }
@@ -151,39 +152,78 @@ func (x *run) item(it *Item) error {
 	if err != nil || !fresh {
 		return err
 	}
-	x.db = it.Request.DB
-	selects := it.Request.Selects
 	mine := it.Origin == f.cfg.Node && f.cfg.Waiter != nil && !f.replaying
-	x.request, x.read, x.looked, x.purse.refused = 0, 0, keyspace.Tally{}, false
+	x.request, x.read, x.looked = 0, 0, keyspace.Tally{}
 	if mine {
 		x.request = it.Seq
 		x.start()
 	} else {
 		x.lap = 0
 	}
-	var replies []command.Reply
+	var result command.Result
 	before := x.batch.Mark()
 	if x.watchesHold(it.Request.Watches) {
-		if mine {
-			replies = x.roomFor(len(it.Request.Commands))
-		}
-		for i, args := range it.Request.Commands {
-			for len(selects) > 0 && selects[0].Before <= i {
-				x.db, selects = selects[0].DB, selects[1:]
-			}
-			reply, err := x.command(first+i, args)
-			if err != nil {
-				return err
-			}
-			if mine {
-				replies[i] = reply
-			}
+		if err := x.commands(first, &it.Request, &result); err != nil {
+			return err
 		}
 	}
 	if mine {
-		f.done = append(f.done, outcome{it.Boot, it.Seq, command.Result{Replies: replies, Request: it.Seq, Changed: x.batch.Mark() != before, Looked: x.looked, Took: x.stop()}})
+		result.Request, result.Changed, result.Looked, result.Took = it.Seq, x.batch.Mark() != before, x.looked, x.stop()
+		f.done = append(f.done, outcome{it.Boot, it.Seq, result})
 	}
 	return nil
+}
+
+// commands runs those of a request, of which the first has that number in the entry. If there is no memory for one,
+// none is done: they may count on each other, as a DEL does on the COPY before it.
+func (x *run) commands(first int, req *command.Request, result *command.Result) error {
+	if x.request != 0 {
+		result.Replies = x.roomFor(len(req.Commands))
+	}
+	x.db = req.DB
+	x.purse.open()
+	begun, selects := x.savepoint(), req.Selects
+	for i, args := range req.Commands {
+		for len(selects) > 0 && selects[0].Before <= i {
+			x.db, selects = selects[0].DB, selects[1:]
+		}
+		reply, err := x.command(first+i, args)
+		if err != nil {
+			return err
+		}
+		if x.purse.refusal != nil {
+			x.rollBack(begun)
+			clear(result.Replies)
+			*result = command.Result{Err: x.purse.refusal}
+			return nil
+		}
+		if x.request != 0 {
+			result.Replies[i] = reply
+		}
+	}
+	return nil
+}
+
+// savepoint is all that commands change, at a place in the entry.
+type savepoint struct {
+	rows    storage.Mark
+	hash    storage.Hash
+	level   int
+	effects int
+}
+
+func (x *run) savepoint() savepoint {
+	f := x.fsm
+	return savepoint{x.batch.Mark(), f.state.Hash, f.call.Level, len(f.effects)}
+}
+
+func (x *run) rollBack(to savepoint) {
+	f := x.fsm
+	x.batch.RollbackTo(to.rows)
+	f.state.Hash, f.call.Level = to.hash, to.level
+	f.effects = slices.Delete(f.effects, to.effects, len(f.effects))
+	x.tx.Reset()
+	x.tx.Changes()
 }
 
 // roomFor gives room for n replies. Those of several requests share one allocation.
@@ -245,7 +285,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	case !write && (x.read > f.mostRead || x.readAll > 2*f.mostRead):
 		return command.Fail(command.ErrReplyTooLarge), nil
 	}
-	mark, hash := x.batch.Mark(), f.state.Hash
+	begun := x.savepoint()
 	f.call.Op = op
 	x.tx.Forget()
 	x.tx.Answering(!write)
@@ -263,10 +303,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 		x.looked.Add(x.tx.Tally())
 	}
 	if err != nil {
-		x.batch.RollbackTo(mark)
-		f.state.Hash = hash
-		x.tx.Reset()
-		x.tx.Changes()
+		x.rollBack(begun)
 		return command.Fail(err), nil
 	}
 	if write {

@@ -78,6 +78,7 @@ type FSM struct {
 	written atomic.Int64
 	yield   atomic.Int64
 	heavy   atomic.Int64
+	budget  atomic.Int64
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
@@ -161,6 +162,9 @@ func (f *FSM) Yield() int64 { return f.yield.Load() }
 
 // Heavy counts, since the start, each full 8 MB of memory that the writes of one entry have taken.
 func (f *FSM) Heavy() int64 { return f.heavy.Load() }
+
+// Budget is how many bytes of memory the writes of the last entry were allowed (command.BudgetOf).
+func (f *FSM) Budget() int64 { return f.budget.Load() }
 
 // Record turns on or off that Effects is told. What is committed after Record
 // has returned is told.

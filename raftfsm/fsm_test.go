@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -187,7 +188,6 @@ func TestRepliesOfAnEntryHaveABound(t *testing.T) {
 	members[0].sameAs(members[1])
 	for seq, want := range map[uint64][]string{
 		2: {long, long, command.ErrReplyTooLarge.Error(), "OK"},
-		3: {long, long, long, command.ErrBusy.Error()},
 		5: {command.ErrReplyTooLarge.Error()},
 	} {
 		var got []string
@@ -198,7 +198,10 @@ func TestRepliesOfAnEntryHaveABound(t *testing.T) {
 			t.Errorf("request %d is answered %.60q, want %.60q", seq, got, want)
 		}
 	}
-	if members[0].get("c") != long {
+	if err := members[0].results[resultKey(1, 3)].Err; !errors.Is(err, command.ErrBusy) {
+		t.Errorf("writes that answer too much together: %v", err)
+	}
+	if members[0].get("a") != long || members[0].get("c") != long {
 		t.Error("what the client was not given is gone")
 	}
 }

@@ -7,8 +7,8 @@ import "github.com/parlorchat/parlor/storage/command"
 // them all, and again after each restart. So the writes of an entry have a budget (command.BudgetOf).
 
 const (
-	// Who begins before this part of the budget is spent has all of it, so that what a command may take does not
-	// depend on its neighbours. As much again is kept for small commands of others, of smallCost bytes at most.
+	// Who begins before this part of the budget is spent has all of it, so that what a request may take does not
+	// depend on its neighbours. As much again is kept for small requests of others, of smallCost bytes at most.
 	budgetPart = 16
 	smallCost  = 64 << 10
 	// replyCopies is how often a reply is in memory on its way to the client.
@@ -20,27 +20,31 @@ const (
 // purse is what the writes of an entry may still take; bytes. What was undone stays spent: it has taken time.
 type purse struct {
 	budget, spent int64
-	// refused: a write of this request was. So are those behind it, which may count on it: a DEL after a COPY.
-	refused bool
+
+	// Of the request that runs:
+	from, most int64 // what was spent before it, and what it may take
+	refusal    error // why it is not done; nil as long as its writes could be afforded
+}
+
+// open is called before each request. Its writes share what it is given.
+func (p *purse) open() {
+	p.from, p.most, p.refusal = p.spent, p.budget, nil
+	if part := p.budget / budgetPart; p.spent > part {
+		p.most = max(p.budget-p.spent, min(p.budget+2*part-p.spent, smallCost))
+	}
 }
 
 // pay runs a write if it can be afforded. After an error the caller has to roll back.
 func (p *purse) pay(spec *command.Spec, call *command.Call, args [][]byte) (reply command.Reply, err error) {
-	part := p.budget / budgetPart
-	most := p.budget
-	if p.spent > part {
-		most = max(p.budget-p.spent, min(p.budget+2*part-p.spent, smallCost))
+	if left := p.from + p.most - p.spent; left > 0 {
+		spent, done := call.Afford(left, func() { reply, err = spec.Run(call, args) })
+		if p.spent += spent; done {
+			return reply, err
+		}
 	}
-	if p.refused || most <= 0 {
-		return reply, command.ErrBusy
+	p.refusal = command.ErrBusy
+	if p.most == p.budget { // to try again would be in vain
+		p.refusal = command.ErrBudget(p.budget)
 	}
-	spent, done := call.Afford(most, func() { reply, err = spec.Run(call, args) })
-	p.spent, p.refused = p.spent+spent, !done
-	switch {
-	case done:
-		return reply, err
-	case most == p.budget:
-		return reply, command.ErrBudget(p.budget)
-	}
-	return reply, command.ErrBusy
+	return reply, p.refusal
 }

@@ -18,9 +18,14 @@ func budgetIs(bytes int64) func(*keyspace.Tx) int64 {
 	return func(*keyspace.Tx) int64 { return bytes }
 }
 
-// answers are those to a request of the member: numbers, texts, and the codes of errors.
+// answers are those to a request of the member: numbers, texts, and the codes of errors. One that is refused
+// as a whole has one.
 func (m *member) answers(seq uint64) (got []string) {
-	for _, r := range m.results[resultKey(1, seq)].Replies {
+	result := m.results[resultKey(1, seq)]
+	if result.Err != nil {
+		result.Replies = append(result.Replies, command.Fail(result.Err))
+	}
+	for _, r := range result.Replies {
 		text, _, _ := strings.Cut(r.Text(), " ")
 		if r.Kind == command.KindInt {
 			text = strconv.FormatInt(r.Int, 10)
@@ -38,24 +43,31 @@ func TestAnEntryTakesOnlySoMuch(t *testing.T) {
 		requests [][]command.Args
 		want     [][]string
 	}{
-		"a command that is too large by itself, and what may count on it": {
-			[][]command.Args{{cmd("SET", "a", "1"), cmd("COPY", "huge", "b"), cmd("DEL", "huge"), cmd("HLEN", "huge"), cmd("EXISTS", "a", "b")}},
-			[][]string{{"OK", "OOM", "BUSY", "5", "1"}},
-		},
-		"commands that are together, beside small ones of others": {
+		"a command that is too large by itself, and the writes before and behind it": {
 			[][]command.Args{
-				{cmd("COPY", "large", "a"), cmd("COPY", "large", "b"), cmd("COPY", "large", "c"), cmd("DEL", "large")},
-				{cmd("COPY", "large", "d")}, {cmd("SET", "e", "1"), cmd("EXISTS", "large", "a", "b", "c", "d", "e")},
+				{cmd("SET", "a", "1"), cmd("DEL", "large", "b"), cmd("COPY", "huge", "b"), cmd("DEL", "huge")},
+				{cmd("EXISTS", "a", "b"), cmd("HLEN", "huge"), cmd("STRLEN", "large")},
 			},
-			[][]string{{"1", "1", "BUSY", "BUSY"}, {"BUSY"}, {"OK", "4"}},
+			[][]string{{"OOM"}, {"0", "5", "1572864"}},
+		},
+		"commands that are too large together": {
+			[][]command.Args{{cmd("COPY", "large", "a"), cmd("COPY", "large", "b"), cmd("COPY", "large", "c")}, {cmd("EXISTS", "a", "b", "c")}},
+			[][]string{{"OOM"}, {"0"}},
+		},
+		"what is left for others": {
+			[][]command.Args{
+				{cmd("COPY", "large", "a"), cmd("COPY", "large", "b")}, {cmd("COPY", "large", "c")}, {cmd("SET", "d", "1"), cmd("COPY", "large", "d", "REPLACE")},
+				{cmd("SET", "e", "1"), cmd("SET", "f", "1"), cmd("EXISTS", "a", "b", "c", "d"), cmd("EXISTS", "e", "f")},
+			},
+			[][]string{{"1", "1"}, {"BUSY"}, {"BUSY"}, {"OK", "OK", "2", "2"}},
 		},
 		"what was undone has taken its time": {
 			[][]command.Args{{cmd("COPY", "huge", "a")}, {cmd("COPY", "huge", "a")}, {cmd("COPY", "large", "a")}},
 			[][]string{{"OOM"}, {"BUSY"}, {"BUSY"}},
 		},
 		"small ones have an end too": {
-			[][]command.Args{slices.Repeat([]command.Args{cmd("SET", "a", strings.Repeat("v", 60<<10))}, 100)},
-			[][]string{slices.Concat(slices.Repeat([]string{"OK"}, 76), slices.Repeat([]string{"BUSY"}, 24))},
+			slices.Repeat([][]command.Args{{cmd("SET", "a", strings.Repeat("v", 60<<10))}}, 100),
+			slices.Concat(slices.Repeat([][]string{{"OK"}}, 76), slices.Repeat([][]string{{"BUSY"}}, 24)),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,39 +93,61 @@ func TestAnEntryTakesOnlySoMuch(t *testing.T) {
 	}
 }
 
-// Any commands run out of budget anywhere, and others go on in the same entry. Members agree, whichever of them
-// carries the reads out and wherever their rows are.
-func TestCommandsThatAreEndedLeaveNothing(t *testing.T) {
+// Who follows effects hears nothing of a transaction that was undone.
+func TestWhatIsNotAffordedIsNotTold(t *testing.T) {
+	a := newMember(t, alice)
+	told := a.follow()
+	a.fsm.Record(true)
+	a.fsm.budgetOf = budgetIs(1 << 20)
+	a.apply(entry(1,
+		request(alice, 1, 1, cmd("SET", "before", "x")),
+		request(alice, 1, 2, cmd("DEL", "before"), cmd("SET", "large", strings.Repeat("v", 2<<20))),
+		request(alice, 1, 3, cmd("SET", "behind", "x"))))
+	if want := []string{"1 SET/1 before=made:0>0 SET/3 behind=made:0>0"}; !slices.Equal(*told, want) {
+		t.Errorf("told %q, want %q", *told, want)
+	}
+}
+
+// Any transactions run out of budget anywhere, and others go on in the same entry. Members agree, whichever of them
+// carries the reads out and wherever their rows are. And they have what one has who never saw what was refused.
+func TestRequestsThatAreRefusedLeaveNothing(t *testing.T) {
 	t.Parallel()
 	maker := &redistest.Maker{R: rand.New(rand.NewPCG(1, 2)), Base: 100_000}
-	asks, other := newMember(t, alice), newMember(t, bob)
+	asks, other, spared := newMember(t, alice), newMember(t, bob), newMember(t, bob)
 	seq, refused := uint64(0), 0
 	for index := range uint64(300) {
-		var items []Item
-		for len(items) < 30 {
-			if args := cmd(maker.Command(maker.Pick(redistest.Templates...))...); asks.fsm.cfg.Table.Find(args[0]) != nil {
-				seq++
-				items = append(items, request(alice, 1, seq, args))
+		items := make([]Item, 12)
+		for i := range items {
+			var commands []command.Args
+			for len(commands) <= i%4 {
+				if args := cmd(maker.Command(maker.Pick(redistest.Templates...))...); asks.fsm.cfg.Table.Find(args[0]) != nil {
+					commands = append(commands, args)
+				}
 			}
+			seq++
+			items[i] = request(alice, 1, seq, commands...)
 		}
-		budget := budgetIs(1 << (10 + index%7))
 		for _, m := range []*member{asks, other} {
-			m.fsm.budgetOf = budget
+			m.fsm.budgetOf = budgetIs(1 << (10 + index%7))
 			m.apply(entry(1+index, items...))
 		}
-		for _, it := range items {
-			if code := asks.answers(it.Seq)[0]; code == "OOM" || code == "BUSY" {
+		for i, it := range items {
+			if asks.results[resultKey(1, it.Seq)].Err != nil {
 				refused++
+				// As many, so that the others draw the same random numbers.
+				items[i].Request.Commands = slices.Repeat([]command.Args{cmd("EXISTS", "a")}, len(it.Request.Commands))
 			}
 		}
+		spared.apply(entry(1+index, items...))
 		if index%50 == 0 {
 			other.mustSnapshot()
 		}
 	}
 	if refused < 100 {
-		t.Errorf("only %d commands were refused", refused)
+		t.Errorf("only %d requests were refused", refused)
 	}
 	asks.settle().sameAs(other.settle())
+	asks.sameAs(spared.settle())
 	if err := asks.db.View(Verify); err != nil {
 		t.Error(err)
 	}

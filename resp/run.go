@@ -382,7 +382,10 @@ func (s *session) submit(reqs []command.Request, taken func()) []command.Result 
 
 // noteWait is told what came of waiting for the group since began.
 func (s *session) noteWait(began time.Duration, err error) {
-	if err != nil && !errors.Is(err, command.ErrBusy) && s.server.stopwatch()-began > s.server.config.RequestTimeout/2 {
+	if err == nil || s.server.stopwatch()-began <= s.server.config.RequestTimeout/2 {
+		return
+	}
+	if code := storeError(err, command.ErrUnknownOutcome).Code; code != "BUSY" && code != "OOM" { // a leader says that
 		s.leaderless = true
 	}
 }

@@ -30,8 +30,8 @@ func BudgetOf(tx *keyspace.Tx) int64 {
 	return max(budget, leastBudget)
 }
 
-// ErrBudget is the answer to a command that by itself takes more than the budget.
+// ErrBudget is why a request that by itself takes more than the budget is not done.
 func ErrBudget(budget int64) *Error {
-	return Errorf("OOM", "this command would take more than the "+strconv.FormatInt(budget>>20, 10)+" MB of memory that the group's smallest node has for it, "+
+	return Errorf("OOM", "a write or transaction would take more than the "+strconv.FormatInt(budget>>20, 10)+" MB of memory that the group's smallest node has for it, "+
 		"nothing was changed: do it in parts, by ranges or counts, or give all nodes more memory")
 }

@@ -28,7 +28,7 @@ type Watch struct {
 
 // Request is what is proposed as one unit: its commands run one after another
 // with nothing between them. A command that fails does not stop the others
-// (as in MULTI). If a Watch does not hold, none runs.
+// (as in MULTI). If a Watch does not hold, none runs; nor if there is no memory for all (BudgetOf).
 type Request struct {
 	DB       uint8 // database that the commands run in
 	Commands []Args
@@ -72,7 +72,7 @@ var (
 	// ErrUnknownOutcome: proposed, but no answer in time. It may or may not
 	// happen.
 	ErrUnknownOutcome = Errorf("UNKNOWN", "timeout: outcome unknown; the command may have been carried out, read before trying again")
-	// ErrBusy: refused at admission, nothing was changed.
+	// ErrBusy: refused at admission, or because others have taken the memory of its entry; nothing was changed.
 	ErrBusy = Errorf("BUSY", "too many writes are waiting, nothing was changed; try again later")
 	// ErrTooLarge: refused at admission, nothing was changed.
 	ErrTooLarge = Errorf("ERR", "command is larger than the limit, nothing was changed")

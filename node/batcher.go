@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,8 @@ import (
 // so that batches grow with the load and an idle group answers fast. A second
 // entry goes on its way beside the first when it carries as much: an entry
 // costs each member a sync, whatever is in it, and a small one that only just
-// missed the one before would make the next one small as well.
+// missed the one before would make the next one small as well. In a group with
+// little memory there is no second (roomyBudget).
 
 // chunk is encoded requests of one follower that stay together.
 type chunk struct {
@@ -122,6 +124,7 @@ type writtenRows interface {
 	Written() int64
 	Yield() int64
 	Heavy() int64
+	Budget() int64
 }
 
 // batcher makes log entries while this member leads.
@@ -138,7 +141,8 @@ type batcher struct {
 	copies copyWindow
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
 	copied chan struct{}
-	padded int64 // what rows.Heavy was when the last entry went
+	// heavy is what rows.Heavy was when the last entry was taken, and padded when the one before.
+	heavy, padded int64
 
 	writeNothing func() raft.ApplyFuture // see Node.writeNothing
 
@@ -154,7 +158,7 @@ func (b *batcher) run(ctx context.Context) error {
 	defer b.pending.enough(0) // for who takes them then
 	slots := make(chan struct{}, b.limits.EntriesInFlight)
 	scratch := batch{}
-	b.copied, b.padded = nil, b.rows.Heavy()
+	b.copied, b.heavy = nil, b.rows.Heavy()
 	for {
 		select {
 		case slots <- struct{}{}:
@@ -198,11 +202,9 @@ func (b *batcher) run(ctx context.Context) error {
 // the memory that those before it have taken, so that a follower is not given several such at a time (see
 // applyAhead). If raft refuses them, it refuses that one too.
 func (b *batcher) pad(size int) {
-	heavy := b.rows.Heavy()
-	for range max(size/logEntryMost, int(min(heavy-b.padded, int64(max(b.limits.appendMost, applyAhead))))) {
+	for range max(size/logEntryMost, int(min(b.heavy-b.padded, int64(max(b.limits.appendMost, applyAhead))))) {
 		b.writeNothing()
 	}
-	b.padded = heavy
 }
 
 // batch is what goes into one entry, kept to use its memory again.
@@ -247,7 +249,7 @@ const (
 
 // weight is how many bytes an entry is expected to write.
 func (b *batcher) weight(taken load) int64 {
-	if taken.copies > 0 {
+	if taken.copies > 0 || b.heavy > b.padded { // one among many commands may have taken all, and the next may again
 		return entryRows
 	}
 	return max(int64(taken.bytes), int64(taken.commands)*b.rows.Yield())
@@ -269,10 +271,18 @@ func (b *batcher) brake(ctx context.Context, weight int64) {
 	}
 }
 
+// roomyBudget is that of a group whose members have 3 GB. With less, they have no memory for two entries that
+// use it all beside the rows that wait for a checkpoint, and what an entry takes is known only when it is done.
+const roomyBudget = 3 << 30 / 8 * 3
+
 // worthwhile says whether what waits is to have an entry now: it fills one, or
 // is as much as what is under way.
 func (b *batcher) worthwhile() bool {
 	few := min(int(b.underWay.Load()), b.limits.EntryCommands)
+	if few > 0 && b.rows.Budget() < roomyBudget {
+		b.pending.enough(math.MaxInt) // nobody need tell of more
+		return false
+	}
 	return b.pending.enough(max(few-b.inbox.items(), 0))
 }
 
@@ -302,6 +312,7 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 		case <-ctx.Done():
 		}
 	}
+	b.heavy, b.padded = b.rows.Heavy(), b.heavy
 	b.brake(ctx, b.weight(s.load))
 	parts := make([][]byte, 0, len(s.chunks)+1)
 	for _, c := range s.chunks {

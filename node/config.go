@@ -99,7 +99,7 @@ type Limits struct {
 	RequestBytes    int           // one request; default 32 MiB
 	WaitingBytes    int           // requests of this member without an outcome; default 128 MiB
 	WaitingRequests int           // the same, counted; default 200 000
-	EntriesInFlight int           // entries handed to raft and not yet applied; default 2
+	EntriesInFlight int           // entries handed to raft and not yet applied; default 2. A group with little memory has 1
 	OverlayBytes    int64         // rows in memory that call for a checkpoint; default 1/64 of the memory, 64 to 256 MiB, at most 1/64 of the disk
 	OverlayHard     int64         // … and that writes are refused at; default 4 × OverlayBytes up to 512 MiB, 2 × at least
 	CheckpointEvery time.Duration // longest time changed rows stay in memory only; default 30 s

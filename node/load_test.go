@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -100,5 +101,32 @@ func TestEntriesThatTakeMuchMemoryComeOneAtATime(t *testing.T) {
 			t.Errorf("entries %d and %d have each copied %d MB", last, r.Index, 8*applyAhead)
 		}
 		last = r.Index
+	}
+}
+
+// What a removal takes is known only when it is done, and a small member has no memory for two that take all they may.
+func TestASmallGroupHasOneEntryUnderWay(t *testing.T) {
+	t.Parallel()
+	for memory, want := range map[uint64]int64{1 << 30: 1, 4 << 30: 2} {
+		g, diskOf := formWithDisks(t, func(o *Options) { o.memory = memory })
+		leader := g.members[g.leader()]
+		g.do(leader, "SET", "k", "v")
+		g.converge()
+		release := diskOf(leader).hold(t)
+		var writers sync.WaitGroup
+		var entries [3]uint64
+		for i := range entries {
+			before := leader.pending.issued()
+			writers.Go(func() {
+				entries[i] = leader.Propose(t.Context(), []command.Request{{Commands: []command.Args{command.New("DEL", "k")}}})[0].Index
+			})
+			g.wait("the write to be taken in", func() bool {
+				return leader.pending.issued() > before && leader.batcher.underWay.Load() >= min(int64(i+1), want)
+			})
+		}
+		release()
+		if writers.Wait(); (entries[1] == entries[2]) != (want == 1) {
+			t.Errorf("with %d GB, writes that came while the first waited for the disk are in entries %d", memory>>30, entries)
+		}
 	}
 }

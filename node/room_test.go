@@ -94,5 +94,9 @@ func TestAHeavyEntryWaitsForAsLongAsItTakes(t *testing.T) {
 		if b.brake(t.Context(), b.weight(load{bytes: 20, commands: 1, copies: 1})); b.outrun() {
 			t.Error("a command that copies has not waited for the checkpoint")
 		}
+		until, b.heavy = time.Now().Add(10*longestBrake), 1
+		if b.brake(t.Context(), b.weight(load{bytes: 20, commands: 1})); b.outrun() {
+			t.Error("a command behind an entry that took much has not waited for the checkpoint")
+		}
 	})
 }

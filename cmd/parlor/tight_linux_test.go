@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +19,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"golang.org/x/time/rate"
 
 	"github.com/parlorchat/parlor/node"
+	"github.com/parlorchat/parlor/node/folder"
 )
 
 // tightLoad is one that would take gigabytes if nothing held it back.
@@ -33,6 +36,8 @@ type tightLoad struct {
 	line     int // bytes a second that all clients read together; 0: any
 	// follower does something to one, again and again while the load lasts; nil: nothing.
 	follower func(p *os.Process, lasts time.Duration)
+	// killAt is the bytes of a checkpoint in the middle of which all nodes are killed, to come back; 0: none is.
+	killAt int64
 }
 
 func tightLoads() []tightLoad {
@@ -98,6 +103,15 @@ func tightLoads() []tightLoad {
 			}
 		}, command: func(_, i int) []string {
 			return [][]string{{"HLEN", "source"}, {"COPY", "source", "to"}, {"SET", "k", "v"}}[i%3]
+		}},
+		{name: "a copy of two million fields, and a kill", clients: 1, pipeline: 1, before: elements("HSET", 2000), command: always("COPY", "source", "to", "REPLACE"), killAt: 60 << 20},
+		{name: "transactions that move 270 MB side by side, and a kill", clients: 3, pipeline: 20, killAt: 260 << 20, command: transaction(18, func(client, i int) []string {
+			return []string{"RENAME", strconv.Itoa(client*18 + i), fmt.Sprint("to", client*18+i)}
+		}), before: func(t *testing.T, c *rawClient) {
+			for i := range 3 * 18 {
+				c.send("SET", strconv.Itoa(i), huge)
+				c.flush(t, 1)
+			}
 		}},
 		{name: "moves of 1 MB", clients: 50, pipeline: 16, command: always("LMOVE", "source", "source", "LEFT", "RIGHT"), before: func(t *testing.T, c *rawClient) {
 			c.send("RPUSH", "source", mb, mb)
@@ -171,7 +185,17 @@ func TestTightMemory(t *testing.T) {
 				memories = append(memories, watchMemory(t, m))
 			}
 			sockets, term := watchSockets(t, leader.resp), termOf(t, leader)
+			var killer sync.WaitGroup
+			if load.before != nil {
+				c := dialRaw(t, leader.resp)
+				load.before(t, c)
+				c.close()
+			}
+			if load.killAt > 0 {
+				killer.Go(func() { g.killInCheckpoint(t, leader, load.killAt) })
+			}
 			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
+			killer.Wait()
 			g.settle(t)
 			g.agree(t)
 			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader and %d in its sockets, %d and %d at the followers",
@@ -179,11 +203,39 @@ func TestTightMemory(t *testing.T) {
 			if memories[0].most()+sockets.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory")
 			}
-			if termOf(t, leader) != term {
+			if load.killAt == 0 && termOf(t, leader) != term {
 				t.Error("the leader has lost its office")
 			}
 		})
 	}
+}
+
+// killInCheckpoint kills all nodes when the leader has a journal of so many bytes, starts them again, and waits until they write.
+func (g *localGroup) killInCheckpoint(t *testing.T, leader *member, bytes int64) {
+	patiently := func(what string, done func() bool) {
+		for end := time.Now().Add(time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Errorf("waited in vain for %s", what)
+				return
+			}
+		}
+	}
+	patiently("a large checkpoint", func() bool {
+		journal, err := os.Stat(filepath.Join(leader.dataDir, folder.Table, "checkpoint.journal"))
+		return err == nil && journal.Size() > bytes
+	})
+	for _, step := range []func(*member) error{(*member).kill, g.startMember} {
+		for _, m := range g.members {
+			if err := step(m); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	started := time.Now()
+	client := redis.NewClient(&redis.Options{Addr: leader.resp})
+	defer func() { _ = client.Close() }()
+	patiently("a write", func() bool { return client.Set(t.Context(), "k", "v", 0).Err() == nil })
+	t.Logf("a write was done %.0f s after the start", time.Since(started).Seconds())
 }
 
 func termOf(t *testing.T, m *member) uint64 {
@@ -235,11 +287,6 @@ func (s sharedLine) Read(b []byte) (int, error) {
 
 // run says how many commands were carried out, and how many not.
 func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Duration) (done, refused int64) {
-	if l.before != nil {
-		c := dialRaw(t, leader.resp)
-		defer c.close()
-		l.before(t, c)
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), lasts)
 	defer cancel()
 	var all sync.WaitGroup

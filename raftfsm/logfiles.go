@@ -95,7 +95,7 @@ func removeIfThere(path string) error {
 }
 
 // Segments is what raft-wal is given to open the log with.
-func (l *LogFiles) Segments() types.SegmentFiler { return segment.NewFiler(l.dir, l) }
+func (l *LogFiles) Segments() types.SegmentFiler { return sealingFiler{segment.NewFiler(l.dir, l)} }
 
 // Close waits until nothing is written any more.
 func (l *LogFiles) Close() error {

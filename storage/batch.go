@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -208,16 +209,18 @@ func (b *Batch) RollbackTo(m Mark) {
 	for i := len(b.undo) - 1; i >= m.rows; i-- {
 		c := &b.undo[i]
 		b.db.counts.note(c.key, -int64(c.rows))
-		switch {
-		case c.run:
+		if c.run {
 			b.db.gaps.forget(c.key[0])
 			o.dropRun(c.key)
-		case c.replaced:
-			b.db.gaps.cut(c.key)
-			o.set(row{c.key, c.former})
-		default:
-			b.db.gaps.cut(c.key)
-			o.forget(c.key)
+			continue
+		}
+		// The overlay keeps the key in either case, and it may be in one piece of memory with the value that goes.
+		key := bytes.Clone(c.key)
+		b.db.gaps.cut(key)
+		if c.replaced {
+			o.set(row{key, c.former})
+		} else {
+			o.forget(key)
 		}
 	}
 	clear(b.undo[m.rows:])
@@ -231,7 +234,7 @@ func (b *Batch) RollbackTo(m Mark) {
 
 // Retain adds n bytes to the account of memory that the rows of this batch
 // keep alive: rows refer to the log entry that brought them.
-func (b *Batch) Retain(n int) { b.db.active.log += int64(n) }
+func (b *Batch) Retain(n int) { b.db.active.pinned += int64(n) }
 
 // Commit makes the changes visible, with the state they lead to; its Rooms are
 // those of the batch.

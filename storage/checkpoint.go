@@ -160,7 +160,7 @@ func (c *Checkpoint) Release() {
 		whole.set(r)
 		return true
 	})
-	whole.log += db.active.log
+	whole.pinned += db.active.pinned
 	db.active, db.frozen, db.copied = whole, nil, nil
 	db.account()
 }

@@ -435,15 +435,15 @@ func (db *DB) ClusterID() string {
 }
 
 // OverlayBytes is the memory that a checkpoint would free, in bytes: rows not
-// yet in the data file and the log entries they refer to.
+// yet in the data file, the log entries they refer to, and large values that they replaced.
 func (db *DB) OverlayBytes() int64 { return db.overlayBytes.Load() }
 
 // account publishes OverlayBytes; the caller holds mu.
 func (db *DB) account() {
-	n := db.active.bytes + db.active.log
+	n := db.active.bytes + db.active.pinned
 	db.activeBytes.Store(n)
 	if db.frozen != nil {
-		n += db.frozen.bytes + db.frozen.log
+		n += db.frozen.bytes + db.frozen.pinned
 	}
 	db.overlayBytes.Store(n)
 }

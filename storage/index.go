@@ -175,15 +175,17 @@ func (x *index) place(r row) uint32 {
 	return place
 }
 
-// forget removes a key, if it is there.
-func (x *index) forget(key []byte) {
+// forget removes a key and gives the number of its last change; 0: it is not there.
+func (x *index) forget(key []byte) (change uint64) {
 	p, slot, ok := x.lookUp(key)
 	if !ok {
-		return
+		return 0
 	}
-	*x.row(p.table[slot]) = indexed{}
+	at := x.row(p.table[slot])
+	change, *at = at.change, indexed{}
 	x.free = append(x.free, uint32(p.table[slot])-1)
 	p.remove(slot)
+	return change
 }
 
 // fill takes a free slot for the row at a place.

@@ -33,7 +33,7 @@ type overlay struct {
 	runs    runs        // below both
 	rows    int
 	bytes   int64 // memory of the rows
-	log     int64 // bytes of the log entries the rows came from, which they pin
+	pinned  int64 // memory besides theirs: the log entries they came from, and see outlive
 
 	manyRows int // of new shelves
 }
@@ -65,7 +65,7 @@ func (o *overlay) next() *overlay {
 // constant time but makes the next writes to o copy the nodes they touch. It
 // must not run at the same time as a write to o.
 func (o *overlay) copy() *overlay {
-	c := &overlay{runs: o.runs, rows: o.rows, bytes: o.bytes, log: o.log, manyRows: o.manyRows}
+	c := &overlay{runs: o.runs, rows: o.rows, bytes: o.bytes, pinned: o.pinned, manyRows: o.manyRows}
 	for i, s := range o.shelves {
 		if s != nil {
 			c.shelves[i] = s.copy()
@@ -125,8 +125,21 @@ func (o *overlay) set(r row) (former []byte, replaced bool) {
 			o.rows++
 		}
 	}
-	at.change = s.put(change{row: r}, at.change)
+	last := at.change
+	if at.change = s.put(change{row: r}, last); replaced && at.change != last {
+		o.outlive(row{r.key, former})
+	}
 	return former, replaced
+}
+
+// outlive accounts for what was replaced or forgotten but may still be on its shelf: in order, or among the changes
+// that a copy has as well. Thousands of changes can come before it is gone from there, and no log entry need have
+// brought it (COPY). Small rows are left out, of which so many are little.
+func (o *overlay) outlive(r row) {
+	const small = 4 << 10
+	if size := r.size(); size > small {
+		o.pinned += size
+	}
 }
 
 // append is set for an overlay without an index that is filled in order, and by nothing else.
@@ -155,11 +168,15 @@ func (o *overlay) forget(key []byte) (former []byte, ok bool) {
 	if former, ok = o.above(key); !ok {
 		return nil, false
 	}
+	var last uint64
 	if o.index != nil {
-		o.index.forget(key)
+		last = o.index.forget(key)
 	}
-	s := o.shelf(key)
-	s.put(change{row: row{key: key}, forget: true}, 0)
+	s, left := o.shelf(key), row{key: key}
+	if s.put(change{row: left, forget: true}, last) != last {
+		left.value = former
+	}
+	o.outlive(left)
 	s.rows--
 	o.bytes -= row{key, former}.size()
 	if !o.inRun(key) {

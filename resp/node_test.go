@@ -205,3 +205,28 @@ func TestTransactionOnARealNode(t *testing.T) {
 	b.want("nil-array", "EXEC")
 	b.want(`"0"`, "GET", "stock")
 }
+
+// A client whose transaction takes more than the smallest member has for it hears so from EXEC, finds nothing of it
+// done, and gets on by doing it in parts.
+func TestTransactionOverBudget(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	small := command.Request{Commands: []command.Args{command.New("HSET", command.MemoryKey, "a small member", "1")}}
+	if err := n.Propose(t.Context(), []command.Request{small})[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, startServer(t, Config{}, n).Addr())
+	c.want("+OK", "SET", "source", strings.Repeat("v", 4<<20))
+	copies := func(count int) {
+		c.want("+OK", "MULTI")
+		c.want("+QUEUED", "INCR", "done")
+		for i := range count {
+			c.want("+QUEUED", "COPY", "source", fmt.Sprint("copy", i))
+		}
+	}
+	copies(40)
+	c.want("-"+command.ErrBudget(128<<20).Error(), "EXEC")
+	c.want(":0", "EXISTS", "done", "copy0")
+	copies(2)
+	c.want("[:1 :1 :1]", "EXEC")
+}

@@ -93,6 +93,7 @@ func tightLoads() []tightLoad {
 		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
 		{name: "transactions that copy sorted sets", clients: 1, pipeline: 102, before: elements("ZADD", 200), command: transaction(100, copying)},
 		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 102, before: value(15 << 20), command: transaction(100, copying), follower: away},
+		{name: "transactions that copy as much as they may", clients: 4, pipeline: 20, before: value(15 << 20), command: transaction(18, copying), follower: away},
 		{name: "transactions that read and copy", clients: 1, pipeline: 102, before: value(15 << 20), command: transaction(100, func(_, i int) []string {
 			return [][]string{{"GET", "source"}, copying(0, i)}[min(i/15, 1)]
 		})},

@@ -221,6 +221,7 @@ func (b *Batch) RollbackTo(m Mark) {
 			o.set(row{key, c.former})
 		} else {
 			o.forget(key)
+			o.pinned += rowOverhead // index and shelf have grown for it
 		}
 	}
 	clear(b.undo[m.rows:])

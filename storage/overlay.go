@@ -33,7 +33,7 @@ type overlay struct {
 	runs    runs        // below both
 	rows    int
 	bytes   int64 // memory of the rows
-	pinned  int64 // memory besides theirs: the log entries they came from, and see outlive
+	pinned  int64 // memory besides theirs: the log entries they came from, what is left of former ones
 
 	manyRows int // of new shelves
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"unsafe"
 	"weak"
 )
 
@@ -81,5 +82,19 @@ func TestValuesThatAreGoneAreFreedOrCounted(t *testing.T) {
 				t.Errorf("%d bytes are counted for one value of %d at most", counted, size)
 			}
 		})
+	}
+}
+
+// The index of an overlay does not shrink: after a large rollback a checkpoint has to come for it.
+func TestRoomOfRowsThatWereUndoneIsCounted(t *testing.T) {
+	t.Parallel()
+	db := tempDB(t, Options{})
+	b := db.Begin()
+	for i := range 10_000 {
+		b.Set(fmt.Appendf(nil, "key %d", i), nil)
+	}
+	b.Abort()
+	if room, counted := int64(db.active.index.n)*int64(unsafe.Sizeof(indexed{})), db.OverlayBytes(); counted < room {
+		t.Errorf("the index takes %d bytes, and %d are counted", room, counted)
 	}
 }

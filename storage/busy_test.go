@@ -174,6 +174,9 @@ func (b *busy) send(to *DB) error {
 	}
 	defer s.Close()
 	data, err := io.ReadAll(s)
+	if errors.Is(err, ErrNoRoom) {
+		return nil // the file outgrew the stream, and the disk was full while its rest was put aside
+	}
 	if err != nil {
 		return err
 	}

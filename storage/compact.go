@@ -159,7 +159,7 @@ func (db *DB) makeRoom(bytes int64) error {
 func (db *DB) spare(bytes int64) error {
 	d := db.opt.Disk()
 	if left := d.part(sparePart, spareBytes); d.Total > 0 && d.Free < bytes+left {
-		return fmt.Errorf("%w: %d MB are free, and %d are needed: remove other files from it, or make it larger", ErrNoRoom, d.Free>>20, (bytes+left)>>20)
+		return fmt.Errorf("%w: %d MB are free, and %d are needed: remove other files from it, or make it larger", ErrNoRoom, d.Free>>20, (bytes+left-1)>>20+1)
 	}
 	return nil
 }

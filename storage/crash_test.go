@@ -69,20 +69,23 @@ func memDB(t testing.TB) *DB {
 	return db
 }
 
-// copyFolder copies the files of a folder.
+// copyFolder copies the files of a folder. Any goroutine may call it.
 func copyFolder(t testing.TB, from, to string) {
 	t.Helper()
 	entries, err := os.ReadDir(from)
 	if err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 	for _, e := range entries {
 		data, err := os.ReadFile(filepath.Join(from, e.Name()))
+		if errors.Is(err, os.ErrNotExist) && strings.HasPrefix(e.Name(), incomingPrefix) {
+			continue // a spool's, which has a name for a moment
+		}
 		if err == nil {
 			err = os.WriteFile(filepath.Join(to, e.Name()), data, 0o600)
 		}
 		if err != nil {
-			t.Fatal(err)
+			t.Error(err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"sync/atomic"
@@ -45,7 +46,7 @@ func (s *spool) Write(p []byte) (int, error) {
 	default:
 	}
 	if err := s.db.spare(int64(len(p))); err != nil {
-		return 0, err
+		return 0, fmt.Errorf("putting a snapshot aside for its slow reader: %w", err)
 	}
 	n, err := s.file.Write(p)
 	s.filled.Add(int64(n))

@@ -183,7 +183,8 @@ func (db *DB) SnapshotSize() int64 {
 func (b *base) size() int64 { return b.tx.Size() + trailerSize }
 
 // Read implements io.Reader. It fails with ErrStalled if the calls are too
-// far apart.
+// far apart, and with ErrNoRoom if the disk fills up while the rest is put aside
+// for a slow reader (see spool); another stream may be opened then.
 func (s *Stream) Read(p []byte) (int, error) {
 	s.stall.Stop()
 	defer s.stall.Reset(s.patience)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,14 +21,17 @@ func TestBitopTakesOneStringAfterTheOther(t *testing.T) {
 	for range 61 {
 		args = append(args, "k")
 	}
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	held := func() int64 {
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapSys - m.HeapReleased)
+	}
+	debug.FreeOSMemory() // what earlier tests have left would have room for all of them
+	before := held()
 	if got := o.do(args...); got.Int != 8_000_001 {
 		t.Fatalf("BITOP answers %s", show(got))
 	}
-	runtime.ReadMemStats(&after)
-	if grown := (after.HeapSys - before.HeapSys) >> 20; int64(grown) > 250 {
+	if grown := (held() - before) >> 20; grown > 250 {
 		t.Errorf("the heap has grown by %d MB", grown)
 	}
 	play(t, o, `

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 )
 
@@ -416,6 +418,126 @@ func TestLargeLeavesAreReadAheadOfACheckpoint(t *testing.T) {
 	if waits, _ := c.costs(func() { c.checkpoint(t) }); waits > 12 {
 		t.Errorf("%d waits", waits)
 	}
+}
+
+// A leaf of which little is left is joined with one beside it, in which nothing has changed.
+func TestLeavesThatAreJoinedAreReadAhead(t *testing.T) {
+	const rows = 40
+	for _, size := range []int{600, 2 * wholeNode} {
+		t.Run(fmt.Sprint(size, " bytes"), func(t *testing.T) {
+			c := newColdTable(t, evenRows(rows, size))
+			// One after the other, so that the first, the last and all between them dwindle.
+			for i, k := range rand.Perm(rows)[:rows*3/4] {
+				b := c.Begin()
+				b.Delete([]byte(numbered(k)))
+				b.Commit(State{Index: uint64(2 + i), Term: 1})
+				c.costs(func() { c.checkpoint(t) })
+			}
+		})
+	}
+}
+
+// A row that goes is no reason to read another leaf than its own, if enough is left of that.
+func TestLeavesThatStayAreReadAlone(t *testing.T) {
+	const n = 20_000
+	c := newColdTable(t, evenRows(n, 200))
+	b := c.Begin()
+	for i := 0; i < n; i += n / 100 {
+		b.Delete([]byte(numbered(i)))
+	}
+	b.Commit(State{Index: 2, Term: 1})
+	if _, bytes := c.costs(func() { c.checkpoint(t) }); bytes > 150*4096 {
+		t.Errorf("%d pages were read for 100 rows", bytes/4096)
+	}
+}
+
+// bbolt has all leaves of a transaction on the heap, with the rows that have not changed.
+func TestFewBytesBesideLargeRowsTakeManyTransactions(t *testing.T) {
+	const objects, size, most = 64, 128 << 10, 512 << 10
+	body := func(i int) string { return "h" + objectID(i) + "body" }
+	seen := func(b *Batch, i int) { b.Set([]byte("h"+objectID(i)+"seen"), []byte("1")) }
+	drop := func(b *Batch, i int) { b.Set([]byte("g"+objectID(i)), []byte("h")) }
+	for _, tc := range []struct {
+		what   string
+		change func(b *Batch, i int) // of every second object
+		size   int                   // of these
+		rows   int                   // that are there then
+		copied bool                  // it is the copy of a compaction that is looked at
+	}{
+		{"rows are added", seen, size, objects * 3 / 2, false},
+		{"rows are removed", func(b *Batch, i int) { b.Delete([]byte(body(i))) }, size, objects / 2, false},
+		{"large garbage is removed", drop, size, objects / 2, false},
+		{"small garbage is removed", drop, 1, objects / 2, false},
+		{"a copy is given rows", seen, size, objects * 3 / 2, true},
+	} {
+		t.Run(tc.what, func(t *testing.T) {
+			db := openDB(t, memDir(t), Options{light: true, GarbageBudget: objects, CompactBytes: -1, steps: steps{leaves: most}})
+			defer db.Close()
+			defer db.Hurry()()
+			for i := range objects {
+				set(db, uint64(1+i), body(i), strings.Repeat("v", []int{tc.size, size}[i%2]))
+			}
+			checkpoint(t, db)
+			b := db.Begin()
+			for i := 0; i < objects; i += 2 {
+				tc.change(b, i)
+			}
+			b.Commit(State{Index: objects + 1, Term: 1})
+			db.file.cache.warmth.Store(warmAfter)
+
+			bolt, write := db.file.bolt, func() { checkpoint(t, db) }
+			if tc.copied {
+				c := wholeCopy(t, db)
+				var changed []row
+				db.active.each(func(r row) bool { changed = append(changed, r); return true })
+				bolt, write = c.bolt, func() {
+					if err := c.mirror(changed, db.opt.steps); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			bytes, transactions := written(t, bolt, write)
+			if bytes < 4*most || bytes/transactions > 2*most {
+				t.Errorf("%d KB of pages in %d transactions", bytes>>10, transactions)
+			}
+			if err := bolt.View(func(tx *bbolt.Tx) error {
+				if rows := tx.Bucket(bucketRows).Stats().KeyN; rows != tc.rows {
+					t.Errorf("%d rows, want %d", rows, tc.rows)
+				}
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// wholeCopy is that of a compaction which has come to the end.
+func wholeCopy(t *testing.T, db *DB) *rowCopy {
+	c, err := newCopy(filepath.Join(memDir(t), compactingName), db.base)
+	for err == nil && !c.done {
+		_, err = c.step(db.base, copySteps())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.discard() })
+	return c
+}
+
+// written tells how many bytes of pages fn has a file write, and in how many transactions.
+func written(t *testing.T, bolt *bbolt.DB, fn func()) (bytes, transactions int64) {
+	sofar := func() (bytes, transactions int64) {
+		if err := bolt.View(func(tx *bbolt.Tx) error { transactions = int64(tx.ID()); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		stats := bolt.Stats().TxStats
+		return stats.GetPageAlloc(), transactions
+	}
+	bytesBefore, before := sofar()
+	fn()
+	bytes, transactions = sofar()
+	return bytes - bytesBefore, transactions - before
 }
 
 func TestExpectedRowsOfAColdTableAreNotTouched(t *testing.T) {

@@ -185,12 +185,17 @@ type steps struct {
 	pages int
 	rows  int
 	bytes int64
+	// leaves is the bytes of those that rows go to, with the rows that are there: a byte
+	// may lie beside megabytes. When it commits, bbolt copies all of them from the page
+	// cache, which may be small, to the heap.
+	leaves int64
 }
 
 const (
-	stepPages = 512
-	stepRows  = 8192
-	stepBytes = 1 << 20
+	stepPages  = 512
+	stepRows   = 8192
+	stepBytes  = 1 << 20
+	stepLeaves = 32 << 20
 )
 
 // freeShare is how many free pages call for one more page in a transaction:
@@ -204,6 +209,12 @@ func (s steps) grown(free int) steps {
 		s.bytes *= int64(n) / int64(s.pages)
 		s.pages, s.rows = n, max(s.rows, n)
 	}
+	return s
+}
+
+// ofAnyPages gives steps for rows that have been counted out already.
+func (s steps) ofAnyPages() steps {
+	s.pages = noLimit
 	return s
 }
 
@@ -228,7 +239,9 @@ func (w *writing) most() steps {
 // that is to be installed does not want to wait.
 func (w *writing) write() error {
 	if most := w.most(); w.rows.rows <= min(most.pages, most.rows) && w.rows.bytes <= most.bytes {
-		return w.writeAtOnce()
+		if err := w.writeAtOnce(); !errors.Is(err, errTooMuch) {
+			return err
+		}
 	}
 	j := &journal{incarnation: w.db.base.incarnation, state: w.state, meta: w.meta, rows: w.rows}
 	if err := w.db.writeJournal(j); err != nil {
@@ -237,22 +250,27 @@ func (w *writing) write() error {
 	return w.writeInSteps()
 }
 
+// errTooMuch undoes a transaction whose rows go to more than steps.leaves.
+var errTooMuch = errors.New("too much for one transaction")
+
 func (w *writing) writeAtOnce() error {
 	w.batch = w.batch[:0]
 	w.rows.each(func(r row) bool { // all: what fits into a transaction may be less by now
 		w.batch = append(w.batch, r)
 		return true
 	})
-	w.db.mirror(w.batch)
 	err := w.update(func(tx *bbolt.Tx) error {
-		if _, err := w.put(tx, w.batch, noLimit); err != nil {
+		if n, err := w.put(tx, w.batch, w.db.opt.steps.ofAnyPages()); err != nil {
 			return err
+		} else if n < len(w.batch) {
+			return errTooMuch
 		}
 		return putMeta(tx, w.state, w.meta)
 	})
 	if err != nil {
 		return err
 	}
+	w.db.mirror(w.batch)
 	w.db.remember(w.batch)
 	return w.stepGarbage()
 }
@@ -299,7 +317,7 @@ func (w *writing) step(rows []row) (n int, err error) {
 		return 0, ErrStale
 	}
 	err = w.update(func(tx *bbolt.Tx) error {
-		if n, err = w.put(tx, rows, w.most().pages); err != nil {
+		if n, err = w.put(tx, rows, w.most()); err != nil {
 			return err
 		}
 		return markWriting(tx, w.meta.Index)
@@ -372,28 +390,14 @@ func inSteps(rows *filing, limit func() steps, memory []row, fn func(rows []row)
 
 const noLimit = math.MaxInt
 
-// mostBrought is after how many bytes of leaves a transaction of a cold table ends. bbolt
-// copies them when it commits: until then they must stay in a page cache that is too small.
-const mostBrought = 64 << 20
-
-// put writes rows until the transaction changes about so many pages, and tells
-// how many it wrote. It looks at the pages after some rows only.
-func (w *writing) put(tx *bbolt.Tx, rows []row, pages int) (n int, err error) {
-	const some = 16
+// put is rowWriter.putSome, and chooses how full the pages become.
+func (w *writing) put(tx *bbolt.Tx, rows []row, most steps) (n int, err error) {
 	into := newRowWriter(tx, w.file.cache, w.memory[:0])
-	for n < len(rows) {
-		if err := into.putAt(rows, n); err != nil {
-			return n, err
-		}
-		if n++; n%some == 0 {
-			stats := tx.Stats()
-			if stats.GetNodeCount() >= int64(pages) || into.brought >= mostBrought && pages != noLimit {
-				break
-			}
-		}
+	if n, err = into.putSome(rows, most); err != nil {
+		return n, err
 	}
 	w.memory = into.memory
-	if stats := tx.Stats(); w.scattered(rows[:n], stats.GetNodeCount()) {
+	if w.scattered(rows[:n], into.nodes()) {
 		into.bucket.FillPercent = fillScattered
 	}
 	return n, nil
@@ -427,11 +431,12 @@ func (w *writing) stepGarbage() error {
 		budget = w.rows.rows
 	}
 	for left := budget; left > 0; {
-		started, some := time.Now(), min(left, w.db.garbageMost())
-		left -= some
-		if err := w.db.removeGarbage(some); err != nil || !w.db.garbageLeft.Load() {
+		started := time.Now()
+		removed, err := w.db.removeGarbage(min(left, w.db.garbageMost()))
+		if err != nil || !w.db.garbageLeft.Load() {
 			return err
 		}
+		left -= removed
 		w.db.pause(time.Since(started))
 	}
 	return nil

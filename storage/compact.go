@@ -262,7 +262,7 @@ func (db *DB) mirror(rows []row) {
 	if db.copying == nil {
 		return
 	}
-	if err := db.copying.mirror(rows); err != nil {
+	if err := db.copying.mirror(rows, db.opt.steps); err != nil {
 		db.opt.Logger.Warn("giving up to compact the data file", "err", err)
 		db.stopCopying()
 	}

@@ -22,7 +22,7 @@ type CompactReport struct {
 }
 
 // copySteps gives the size of the transactions of a copy that nobody waits for.
-func copySteps() steps { return steps{rows: 8192, bytes: 4 << 20} }
+func copySteps() steps { return steps{rows: 8192, bytes: 4 << 20, leaves: stepLeaves} }
 
 // Compact writes the data file of a table that nobody uses anew, without its
 // free pages. The new file takes the place of the old one at the end, in one
@@ -83,7 +83,7 @@ func (o *offlineFile) copyTo(c *rowCopy, progress func(rows int64)) error {
 	if o.journal == nil {
 		return nil
 	}
-	_, err := inSteps(o.journal.rows, copySteps, nil, c.mirror)
+	_, err := inSteps(o.journal.rows, copySteps, nil, func(rows []row) error { return c.mirror(rows, copySteps()) })
 	return err
 }
 

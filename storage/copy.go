@@ -79,24 +79,29 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 
 // mirror brings rows that are written to the copied file into the part of the
 // copy that is done. The rest will be copied as it is then.
-func (c *rowCopy) mirror(rows []row) error {
+func (c *rowCopy) mirror(rows []row, most steps) error {
 	if !c.done { // rows come in order
 		rows = rows[:sort.Search(len(rows), func(i int) bool { return bytes.Compare(rows[i].key, c.next) >= 0 })]
 	}
-	size := int64(0)
-	err := c.update(func(into *rowWriter) error {
-		for i, r := range rows {
-			if err := into.putAt(rows, i); err != nil {
-				return err
-			}
+	for len(rows) > 0 {
+		n := 0
+		err := c.update(func(into *rowWriter) (err error) {
+			n, err = into.putSome(rows, most.ofAnyPages())
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		size := int64(0)
+		for _, r := range rows[:n] {
 			size += int64(len(r.key) + len(r.value))
 		}
-		return nil
-	})
-	if err != nil {
-		return err
+		if err := c.written(size); err != nil {
+			return err
+		}
+		rows = rows[n:]
 	}
-	return c.written(size)
+	return nil
 }
 
 func (c *rowCopy) update(fn func(into *rowWriter) error) (err error) {

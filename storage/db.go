@@ -117,6 +117,7 @@ func (o Options) withDefaults() Options {
 	o.steps.pages = orDefault(o.steps.pages, stepPages)
 	o.steps.rows = orDefault(o.steps.rows, stepRows)
 	o.steps.bytes = orDefault(o.steps.bytes, stepBytes)
+	o.steps.leaves = orDefault(o.steps.leaves, stepLeaves)
 	o.leastRun = orDefault(o.leastRun, leastRun)
 	o.manyRows = orDefault(o.manyRows, manyRows)
 	o.leastGap = orDefault(o.leastGap, leastGap)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -88,26 +89,30 @@ func (f *filing) each(fn func(r row) bool) {
 // as such rows are in no state hash and no command sees them. A row that names
 // others comes after all of them, so that what is left is still named.
 type garbage struct {
-	rows  *bbolt.Bucket
-	tree  tree
-	limit int
-	keys  [][]byte // found, at most limit
-	err   error
+	rows *bbolt.Bucket
+	tree tree
+	most steps    // rows, and their bytes in leaves
+	keys [][]byte // found
+	size int64    // of these rows
+	err  error
 }
 
-// findGarbage gives the keys of at most limit rows, and says whether there are more.
-func findGarbage(rows *bbolt.Bucket, cache *pageCache, limit int) (keys [][]byte, more bool, err error) {
-	g := &garbage{rows: rows, tree: treeOf(rows, cache), limit: limit}
+// findGarbage gives the keys of some rows, and says whether there may be more.
+func findGarbage(rows *bbolt.Bucket, cache *pageCache, most steps) (keys [][]byte, more bool, err error) {
+	g := &garbage{rows: rows, tree: treeOf(rows, cache), most: most}
 	_ = g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room)
-	return g.keys, len(g.keys) >= limit, g.err
+	return g.keys, g.enough(), g.err
 }
+
+func (g *garbage) enough() bool { return len(g.keys) >= g.most.rows || g.size >= g.most.leaves }
 
 // take notes a row; false: no more are wanted.
-func (g *garbage) take(key []byte) bool {
-	if len(g.keys) >= g.limit {
+func (g *garbage) take(key, stored []byte) bool {
+	if g.enough() {
 		return false
 	}
 	g.keys = append(g.keys, bytes.Clone(key))
+	g.size += int64(len(stored))
 	return true
 }
 
@@ -136,7 +141,7 @@ func (g *garbage) value(key, stored []byte) (value []byte, ok bool) {
 func (g *garbage) named(prefix byte, find func(id, prefixes []byte) bool) bool {
 	return g.each([]byte{prefix}, func(k, stored []byte) bool {
 		prefixes, ok := g.value(k, stored)
-		return ok && find(k[1:], prefixes) && g.take(k)
+		return ok && find(k[1:], prefixes) && g.take(k, stored)
 	})
 }
 
@@ -146,7 +151,7 @@ func (g *garbage) object(id, prefixes []byte) bool {
 		return true // not ours: the row itself goes
 	}
 	for _, p := range prefixes {
-		if !g.each(append([]byte{p}, id...), func(k, _ []byte) bool { return g.take(k) }) {
+		if !g.each(append([]byte{p}, id...), g.take) {
 			return false
 		}
 	}
@@ -164,7 +169,7 @@ func (g *garbage) room(number, prefixes []byte) bool {
 					return false
 				}
 			}
-			return g.take(k)
+			return g.take(k, stored)
 		})
 		if !ok {
 			return false
@@ -188,37 +193,48 @@ func (db *DB) garbageMost() int {
 }
 
 // removeGarbage removes at most limit rows of garbage in a transaction of
-// their own. The file must hold a whole checkpoint, or all rows of one: a row
-// that names others is in the same as they are, and some of these are written
+// their own, and tells how many. The file must hold a whole checkpoint, or all rows of
+// one: a row that names others is in the same as they are, and some of these are written
 // after it. The caller holds disk.
-func (db *DB) removeGarbage(limit int) error {
+func (db *DB) removeGarbage(limit int) (removed int, err error) {
 	keys, more, err := db.findGarbage(limit)
-	if err == nil && len(keys) > 0 {
-		err = db.update("removing garbage", func(tx *bbolt.Tx) error {
-			rows := tx.Bucket(bucketRows)
-			for _, k := range keys {
-				if err := rows.Delete(k); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	for err == nil && len(keys) > 0 {
+		gone, fit := tombstones(keys), 0
+		if fit, err = db.removeAll(gone); errors.Is(err, errTooMuch) {
+			// Fewer then, and those that were found first: a row that names others goes after them.
+			keys, more, err = keys[:fit], true, nil
+		} else if err == nil {
+			db.mirror(gone)
+			db.remember(gone)
+			break
+		}
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
-	gone := tombstones(keys)
-	db.mirror(gone)
-	db.remember(gone)
 	db.garbage.Add(uint64(len(keys)))
 	db.garbageLeft.Store(more)
-	return nil
+	return len(keys), nil
+}
+
+// removeAll writes tombstones in one transaction. With errTooMuch it has written none, and
+// tells how many of them would have fit.
+func (db *DB) removeAll(gone []row) (fit int, err error) {
+	err = db.update("removing garbage", func(tx *bbolt.Tx) error {
+		from := newRowWriter(tx, db.file.cache, nil)
+		from.bucket.FillPercent = bbolt.DefaultFillPercent // fewer leaves are joined
+		if fit, err = from.putSome(gone, db.opt.steps.ofAnyPages()); err == nil && fit < len(gone) {
+			return errTooMuch
+		}
+		return err
+	})
+	return fit, err
 }
 
 func (db *DB) findGarbage(limit int) (keys [][]byte, more bool, err error) {
 	defer turnFault(&err)()
 	err = db.file.bolt.View(func(tx *bbolt.Tx) (err error) {
-		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, limit)
+		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, steps{rows: limit, leaves: db.opt.steps.leaves})
 		return err
 	})
 	return keys, more, err
@@ -263,10 +279,9 @@ func (db *DB) collect() (worked time.Duration, more bool) {
 		return 0, false // the next checkpoint comes back to it
 	}
 	started := time.Now()
-	before := db.garbage.Load()
-	err := db.removeGarbage(db.garbageMost())
+	removed, err := db.removeGarbage(db.garbageMost())
 	db.crash("garbage-step")
-	if err == nil && db.garbage.Load() > before {
+	if err == nil && removed > 0 {
 		err = db.refresh()
 	}
 	if err != nil {

@@ -162,6 +162,7 @@ func (m *machine) reopen(t *rapid.T) {
 	opt.steps.pages = rapid.SampledFrom([]int{1, stepPages}).Draw(t, "pages in a transaction")
 	opt.steps.rows = rapid.IntRange(1, 20).Draw(t, "rows in a transaction")
 	opt.steps.bytes = rapid.SampledFrom([]int64{1000, stepBytes}).Draw(t, "bytes in a transaction")
+	opt.steps.leaves = rapid.SampledFrom([]int64{1, stepLeaves}).Draw(t, "bytes of leaves in a transaction")
 	db, err := Open(m.dir, opt)
 	if err != nil {
 		t.Fatal(err)

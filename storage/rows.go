@@ -114,11 +114,9 @@ func unsealed(key, stored []byte) ([]byte, error) {
 
 // rowWriter puts rows into the rows of a transaction that writes.
 type rowWriter struct {
-	bucket   *bbolt.Bucket
-	tree     tree   // of the bucket
-	expected int    // so many of the rows of putAt
-	brought  int64  // bytes of their leaves, if the table is cold
-	memory   []byte // the last piece for values with their sums; all are used until the end of the transaction
+	bucket *bbolt.Bucket
+	tree   tree   // of the bucket
+	memory []byte // the last piece for values with their sums; all are used until the end of the transaction
 }
 
 // newRowWriter gives a writer of the rows, with memory to use for their values.
@@ -128,33 +126,44 @@ func newRowWriter(tx *bbolt.Tx, cache *pageCache, memory []byte) *rowWriter {
 	return &rowWriter{bucket: rows, tree: treeOf(rows, cache), memory: memory}
 }
 
-// writeAhead is for how many rows that are about to be written the disk is asked at a time.
-const writeAhead = 128
-
-// putAt is put for the i-th of rows that are in order and are put one after the other.
-func (w *rowWriter) putAt(rows []row, i int) error {
-	if i >= w.expected {
-		w.expected = i + w.expect(rows[i:min(i+writeAhead, len(rows))])
-	}
-	return w.put(rows[i].key, rows[i].value)
-}
-
-// expect brings the leaves into memory that the first n of rows will go to. In a warm table
-// one stands for all.
-func (w *rowWriter) expect(rows []row) (n int) {
-	var keys [writeAhead][]byte
-	for i := range rows {
-		keys[i] = rows[i].key
-	}
-	if !w.tree.cold() {
-		if w.tree.bring(errand{kind: toLeaves, keys: keys[:1]}, patience{}); !w.tree.cold() {
-			return len(rows)
+// putSome puts the first of rows, which are in order, until the transaction changes about
+// most.pages, or most.leaves, and tells how many: one at least.
+func (w *rowWriter) putSome(rows []row, most steps) (n int, err error) {
+	const some = 16 // rows between two looks at the pages
+	for leaves := int64(0); n < len(rows) && leaves < most.leaves; {
+		expected, size := w.expect(rows[n:], most.leaves-leaves)
+		leaves += size
+		for _, r := range rows[n : n+expected] {
+			if err := w.put(r.key, r.value); err != nil {
+				return n, err
+			}
+			if n++; n%some == 0 && w.nodes() >= int64(most.pages) {
+				return n, nil
+			}
 		}
 	}
-	r, _ := w.tree.bring(errand{kind: toLeaves, keys: keys[:len(rows)]}, patience{})
-	w.brought += r.passed
-	n, _ = slices.BinarySearchFunc(keys[:len(rows)], r.edge, bytes.Compare)
-	return n + 1
+	return n, nil
+}
+
+// nodes is how many of them the transaction changes.
+func (w *rowWriter) nodes() int64 {
+	stats := w.bucket.Tx().Stats()
+	return stats.GetNodeCount()
+}
+
+// expect brings the leaves into memory that are written anew for the first n of rows, and
+// says how large they are: about most bytes, or less. In a warm table one stands for all that
+// are small.
+func (w *rowWriter) expect(rows []row, most int64) (n int, size int64) {
+	if w.tree.cache == nil {
+		return len(rows), 0
+	}
+	if !w.tree.cold() {
+		w.tree.bring(errand{kind: toLeaves, rows: rows[:1], most: most}, patience{})
+	}
+	r, _ := w.tree.bring(errand{kind: toLeaves, rows: rows, most: most, trusts: !w.tree.cold()}, patience{})
+	n, _ = slices.BinarySearchFunc(rows, r.edge, func(r row, key []byte) int { return bytes.Compare(r.key, key) })
+	return n + 1, r.passed
 }
 
 // put writes a row, or removes it if the value is nil.

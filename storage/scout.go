@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"sort"
 	"unsafe"
 
@@ -42,6 +43,8 @@ const (
 	mostRounds = 32
 	// mostLoaded is how many bytes are read at once for rows that will be wanted later.
 	mostLoaded = 4 << 20
+	// writeAhead is how many nodes are read at once for rows that are about to be written.
+	writeAhead = 128
 	// betweenShare is which part of what is read ahead of a walk may lie between two lacking pages, and is
 	// read with them. Between the first pages of leaves that follow each other lies the rest of them.
 	betweenShare = 16
@@ -56,7 +59,8 @@ type scout struct {
 	tree
 	report
 	lacking []span
-	nodes   int // that he has entered on this way
+	nodes   int  // that he has entered on this way
+	trusts  bool // see errand
 
 	key   []byte // where he begins
 	back  bool   // he goes to the rows before key; nil is behind all then
@@ -73,9 +77,13 @@ type report struct {
 // errand is what a scout is sent for.
 type errand struct {
 	kind  errandKind
-	keys  [][]byte // of toRows and toLeaves
+	keys  [][]byte // of toRows
+	rows  []row    // of toLeaves
+	most  int64    // bytes of leaves for these, about; one is passed at least
 	key   []byte   // of the others
 	ahead int64    // bytes of rows that a walk will pass, about; one row at least is
+	// trusts: only of nodes larger than wholeNode is it asked whether they are in memory.
+	trusts bool
 }
 
 type errandKind uint8
@@ -83,7 +91,7 @@ type errandKind uint8
 const (
 	toRow    errandKind = iota // Get of a key
 	toRows                     // … of several, as far as mostLoaded goes
-	toLeaves                   // writes to keys in ascending order, likewise: a leaf is written anew as a whole
+	toLeaves                   // writes of rows in ascending order, likewise and as far as writeAhead goes
 	upward                     // a walk from the key on
 	downward                   // a walk from the row before it on
 )
@@ -95,7 +103,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 		return r, true
 	}
 	for round := range mostRounds {
-		s := scout{tree: *t}
+		s := scout{tree: *t, trusts: e.trusts}
 		s.run(e)
 		if round == 0 {
 			t.cache.found(len(s.lacking) == 0)
@@ -107,6 +115,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 			return r, false
 		}
 		t.cache.load(t.mapped, joined(s.lacking, e.ahead/betweenShare), p)
+		r.passed = s.passed
 	}
 	return r, true
 }
@@ -120,7 +129,8 @@ func (s *scout) run(e errand) {
 			s.toRow(e.keys[i])
 		}
 	case toLeaves:
-		s.toLeaves(s.root, e.keys)
+		s.until = min(e.most, mostLoaded)
+		s.toLeaves(s.root, e.rows)
 	default:
 		s.walk(e.key, e.kind == downward, e.ahead)
 	}
@@ -201,32 +211,57 @@ func (s *scout) passRows(n *node, at int) (more bool) {
 	return true
 }
 
-// toLeaves goes to all of the leaves that keys, in order, belong in.
-func (s *scout) toLeaves(page uint64, keys [][]byte) {
+// toLeaves passes the leaves below a node that bbolt writes anew, each as a whole, for rows in
+// order: those that they belong in, and those that it joins one with of which little is left.
+// It says whether the node is such a one.
+func (s *scout) toLeaves(page uint64, rows []row) (dwindles bool) {
 	n, ok := s.node(page)
 	if !ok {
-		return
+		return false
 	}
 	if n.leaf {
-		if len(n.bytes) > wholeNode {
-			s.has(span{n.from, n.from + int64(len(n.bytes))})
-		}
-		s.pass(int64(len(n.bytes)))
-		s.edge = keys[len(keys)-1]
-		return
+		s.passLeaf(&n)
+		s.edge = rows[len(rows)-1].key
+		return n.dwindles(rows, s.pageSize)
 	}
-	for len(keys) > 0 && s.passed < mostLoaded {
-		next := n.search(keys[0])
-		if next == 0 || next < n.count && bytes.Equal(n.key(next), keys[0]) {
+	for before := -1; len(rows) > 0 && s.passed < s.until && s.nodes < writeAhead; {
+		next := n.search(rows[0].key)
+		if next == 0 || next < n.count && bytes.Equal(n.key(next), rows[0].key) {
 			next++
 		}
-		below := len(keys)
+		below := len(rows)
 		if next < n.count {
-			below = max(1, sort.Search(len(keys), func(i int) bool { return bytes.Compare(keys[i], n.key(next)) >= 0 }))
+			below = max(1, sort.Search(len(rows), func(i int) bool { return bytes.Compare(rows[i].key, n.key(next)) >= 0 }))
 		}
-		s.toLeaves(n.child(next-1), keys[:below])
-		keys = keys[below:]
+		at := next - 1
+		if s.toLeaves(n.child(at), rows[:below]) {
+			s.toNeighbour(&n, at, before)
+		}
+		rows, before = rows[below:], at
 	}
+	return false
+}
+
+// toNeighbour passes the leaf that bbolt joins a child of a branch with: the one before it, or for
+// the first the second. But not one that he has passed.
+func (s *scout) toNeighbour(branch *node, child, passed int) {
+	at := child - 1
+	if child == 0 {
+		at = 1
+	}
+	if at == passed || at == branch.count {
+		return
+	}
+	if n, ok := s.node(branch.child(at)); ok {
+		s.passLeaf(&n)
+	}
+}
+
+func (s *scout) passLeaf(n *node) {
+	if len(n.bytes) > wholeNode {
+		s.has(span{n.from, n.from + int64(len(n.bytes))})
+	}
+	s.pass(int64(len(n.bytes)))
 }
 
 // has says whether a part of the file is in memory, and notes it if not.
@@ -243,7 +278,7 @@ func (s *scout) node(page uint64) (n node, ok bool) {
 	if s.nodes++; s.nodes > mostNodes || page < 2 || page >= uint64(int64(len(s.mapped))/s.pageSize) {
 		return n, false
 	}
-	from, seen := int64(page)*s.pageSize, s.cache.wasSeen(page)
+	from, seen := int64(page)*s.pageSize, s.trusts || s.cache.wasSeen(page)
 	if !seen && !s.has(span{from, from + s.pageSize}) {
 		return n, false
 	}
@@ -332,4 +367,20 @@ func (n *node) child(i int) uint64 {
 // search gives the first element at or behind a key; count if there is none.
 func (n *node) search(key []byte) int {
 	return sort.Search(n.count, func(i int) bool { return bytes.Compare(n.key(i), key) >= 0 })
+}
+
+// dwindles says whether bbolt may join a leaf with another when rows are written to it. It does
+// if one was removed, and one or none is left, or less than half of a page (node.rebalance).
+func (n *node) dwindles(rows []row, pageSize int64) bool {
+	if !slices.ContainsFunc(rows, func(r row) bool { return r.value == nil }) {
+		return false
+	}
+	left, size := n.count, n.place(n.count-1, true).to-n.from
+	for _, r := range rows {
+		if i := n.search(r.key); i < n.count && bytes.Equal(n.key(i), r.key) {
+			was := n.place(i, true)
+			left, size = left-1, size-(was.to-was.from+elementSize)
+		}
+	}
+	return left <= 1 || size <= pageSize/2
 }

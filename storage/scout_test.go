@@ -44,7 +44,8 @@ func FuzzScout(f *testing.F) {
 		rows.expect([][]byte{key, behind(key), {}})
 		rows.follow(key)
 		for kind := toRow; kind <= downward; kind++ {
-			if _, done := tr.bring(errand{kind, [][]byte{key, behind(key)}, key, mostAhead}, patience{}); !done {
+			e := errand{kind: kind, keys: [][]byte{key, behind(key)}, rows: []row{{key: key}, {key: behind(key)}}, most: mostLoaded, key: key, ahead: mostAhead}
+			if _, done := tr.bring(e, patience{}); !done {
 				t.Error("who waits has given up")
 			}
 		}

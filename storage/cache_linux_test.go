@@ -431,7 +431,8 @@ func TestLeavesThatAreJoinedAreReadAhead(t *testing.T) {
 				b := c.Begin()
 				b.Delete([]byte(numbered(k)))
 				b.Commit(State{Index: uint64(2 + i), Term: 1})
-				c.costs(func() { c.checkpoint(t) })
+				c.forget()
+				c.checkpoint(t)
 			}
 		})
 	}

@@ -199,15 +199,12 @@ func (db *DB) garbageMost() int {
 func (db *DB) removeGarbage(limit int) (removed int, err error) {
 	keys, more, err := db.findGarbage(limit)
 	for err == nil && len(keys) > 0 {
-		gone, fit := tombstones(keys), 0
-		if fit, err = db.removeAll(gone); errors.Is(err, errTooMuch) {
-			// Fewer then, and those that were found first: a row that names others goes after them.
-			keys, more, err = keys[:fit], true, nil
-		} else if err == nil {
-			db.mirror(gone)
-			db.remember(gone)
+		var fit int
+		if fit, err = db.removeAll(keys); !errors.Is(err, errTooMuch) {
 			break
 		}
+		// Fewer then, and those that were found first: a row that names others goes after them.
+		keys, more, err = keys[:fit], true, nil
 	}
 	if err != nil {
 		return 0, err
@@ -217,9 +214,10 @@ func (db *DB) removeGarbage(limit int) (removed int, err error) {
 	return len(keys), nil
 }
 
-// removeAll writes tombstones in one transaction. With errTooMuch it has written none, and
-// tells how many of them would have fit.
-func (db *DB) removeAll(gone []row) (fit int, err error) {
+// removeAll removes rows in one transaction. With errTooMuch it has removed none, and
+// tells how many would have fit.
+func (db *DB) removeAll(keys [][]byte) (fit int, err error) {
+	gone := tombstones(keys)
 	err = db.update("removing garbage", func(tx *bbolt.Tx) error {
 		from := newRowWriter(tx, db.file.cache, nil)
 		from.bucket.FillPercent = bbolt.DefaultFillPercent // fewer leaves are joined
@@ -228,6 +226,10 @@ func (db *DB) removeAll(gone []row) (fit int, err error) {
 		}
 		return err
 	})
+	if err == nil {
+		db.mirror(gone)
+		db.remember(gone)
+	}
 	return fit, err
 }
 

@@ -25,6 +25,7 @@ func benchDB(b *testing.B, inFile int) *DB {
 func benchTable(b *testing.B, opt Options, inFile int) *DB {
 	b.Helper()
 	db := tempDB(b, opt)
+	b.Cleanup(db.Hurry()) // rests are no work
 	for at := 0; at < inFile; at += 100_000 {
 		fill(db, at, min(100_000, inFile-at))
 		checkpoint(b, db)
@@ -176,6 +177,21 @@ func BenchmarkCheckpoint(b *testing.B) {
 			})
 		}
 	}
+}
+
+// BenchmarkGarbage removes the rows of a deleted object from the data file, fsync included.
+func BenchmarkGarbage(b *testing.B) {
+	const rows = 200_000
+	w := &waste{db: benchTable(b, Options{GarbageBudget: 2 * rows, CompactBytes: -1}, 0)}
+	for b.Loop() {
+		b.StopTimer()
+		left := w.object(1, rows)
+		checkpoint(b, w.db)
+		w.set(left...)
+		b.StartTimer()
+		checkpoint(b, w.db)
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(w.db.garbage.Load()), "ns/row")
 }
 
 // BenchmarkFreeze is what the apply goroutine pays for a checkpoint.

@@ -38,6 +38,8 @@ type tightLoad struct {
 	follower func(p *os.Process, lasts time.Duration)
 	// killAt is the bytes of a checkpoint in the middle of which all nodes are killed, to come back; 0: none is.
 	killAt int64
+	// inTable: what was written before is in the tables when the load begins, and what that writes when it is judged.
+	inTable bool
 }
 
 func tightLoads() []tightLoad {
@@ -61,6 +63,13 @@ func tightLoads() []tightLoad {
 			c.flush(t, 1)
 		}
 	}
+	bodies := func(t *testing.T, c *rawClient) {
+		for i := range 400 {
+			c.send("SET", fmt.Sprintf("%03d", i), huge[:4<<20])
+			c.flush(t, 1)
+		}
+	}
+	seen := func(_, i int) []string { return []string{"SET", fmt.Sprintf("%03d:seen", i%200*2), mb[:1<<10]} }
 	const gigabit = 125_000_000
 	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
 	union := func(client, _ int) []string { return []string{"ZUNIONSTORE", fmt.Sprint("to", client), "1", "source"} }
@@ -114,6 +123,8 @@ func tightLoads() []tightLoad {
 				c.flush(t, 1)
 			}
 		}},
+		{name: "values of 1 KB between values of 4 MB", clients: 1, pipeline: 200, before: bodies, command: seen, inTable: true},
+		{name: "values of 1 KB between values of 4 MB, and a kill", clients: 1, pipeline: 200, before: bodies, command: seen, inTable: true, killAt: 1},
 		{name: "moves of 1 MB", clients: 50, pipeline: 16, command: always("LMOVE", "source", "source", "LEFT", "RIGHT"), before: func(t *testing.T, c *rawClient) {
 			c.send("RPUSH", "source", mb, mb)
 			c.flush(t, 1)
@@ -192,12 +203,14 @@ func TestTightMemory(t *testing.T) {
 				load.before(t, c)
 				c.close()
 			}
+			load.awaitTables(t, members)
 			if load.killAt > 0 {
 				killer.Go(func() { g.killInCheckpoint(t, leader, load.killAt) })
 			}
 			done, refused := load.run(t, leader, members[2], time.Duration(seconds)*time.Second)
 			killer.Wait()
 			g.settle(t)
+			load.awaitTables(t, members)
 			g.agree(t)
 			t.Logf("%d commands, %d refused or ended; at most %d MB at the leader and %d in its sockets, %d and %d at the followers",
 				done, refused, memories[0].most()>>20, sockets.Load()>>20, memories[1].most()>>20, memories[2].most()>>20)
@@ -208,6 +221,15 @@ func TestTightMemory(t *testing.T) {
 				t.Error("the leader has lost its office")
 			}
 		})
+	}
+}
+
+func (l tightLoad) awaitTables(t *testing.T, members []*member) {
+	if !l.inTable {
+		return
+	}
+	for _, m := range members {
+		waitCheckpoint(t, m)
 	}
 }
 

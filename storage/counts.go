@@ -40,8 +40,10 @@ const (
 	muchPassed = 8
 	// mostViewed is how many rows a range has at most that is counted in a View.
 	mostViewed = 4096
-	// mostNoted is how many writes are noted while a range is counted.
-	mostNoted = 1 << 20
+	// mostNoted is how many bytes the writes take that are noted while a range is counted, and
+	// notedSize what each takes besides its key.
+	mostNoted = 96 << 20
+	notedSize = 32
 )
 
 // counted is a range: all rows whose keys begin alike.
@@ -58,8 +60,10 @@ type counted struct {
 type counting struct {
 	prefix []byte
 	noted  []rowDelta // since the Snapshot
-	lost   bool       // they were too many
+	size   int        // of these; above mostNoted they are lost
 }
+
+func (b *counting) lost() bool { return b.size > mostNoted }
 
 // rowDelta is a row that came to be, 1, or to an end, -1.
 type rowDelta struct {
@@ -97,9 +101,10 @@ func (c *counts) note(key []byte, by int64) {
 		}
 	}
 	for _, b := range c.begun {
-		if !b.lost && bytes.HasPrefix(key, b.prefix) {
-			if b.noted = append(b.noted, rowDelta{key, by}); len(b.noted) == mostNoted {
-				b.noted, b.lost = nil, true
+		if !b.lost() && bytes.HasPrefix(key, b.prefix) {
+			b.noted = append(b.noted, rowDelta{key, by})
+			if b.size += notedSize + len(key); b.lost() {
+				b.noted = nil
 			}
 		}
 	}
@@ -200,7 +205,7 @@ func (c *counts) end(b *counting, r *counted) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.begun = slices.DeleteFunc(c.begun, func(other *counting) bool { return other == b })
-	if r != nil && !b.lost {
+	if r != nil && !b.lost() {
 		for _, d := range b.noted {
 			r.add(d.key, d.by)
 		}

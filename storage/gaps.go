@@ -32,8 +32,10 @@ type gap struct{ from, to []byte }
 
 const (
 	leastGap = 32
-	// mostGaps is how many are remembered of keys with the same first byte.
+	// mostGaps is how many are remembered of keys with the same first byte, and
+	// gapBytes what their keys take, about: long ones leave room for fewer.
 	mostGaps = 4096
+	gapBytes = 4 << 20
 )
 
 // enough is how many deleted rows are worth remembering.
@@ -106,11 +108,18 @@ func (g *gaps) add(from, to []byte) {
 		}
 	}
 	list = slices.Replace(list, begin, end, gap{bytes.Clone(joined.from), bytes.Clone(joined.to)})
-	if len(list) > mostGaps {
-		other := (begin + mostGaps/2) % mostGaps // any but the new one
-		list = slices.Delete(list, other, other+1)
+	g.set(first, thinned(list, begin))
+}
+
+// thinned leaves as many gaps as there is room for of the size of the i-th, which is new and stays.
+func thinned(list []gap, i int) []gap {
+	for most := min(mostGaps, gapBytes/(len(list[i].from)+len(list[i].to))); len(list) > most; {
+		other := (i + len(list)/2) % len(list)
+		if list = slices.Delete(list, other, other+1); other < i {
+			i--
+		}
 	}
-	g.set(first, list)
+	return list
 }
 
 // cut is called before a row comes to be.
@@ -129,10 +138,13 @@ func (g *gaps) cut(key []byte) {
 	if x := list[i]; bytes.Compare(x.from, key) < 0 {
 		parts = append(parts, gap{x.from, bytes.Clone(key)})
 	}
-	if after := append(bytes.Clone(key), 0); bytes.Compare(after, list[i].to) < 0 && len(list) < mostGaps {
+	if after := append(bytes.Clone(key), 0); bytes.Compare(after, list[i].to) < 0 {
 		parts = append(parts, gap{after, list[i].to})
 	}
-	g.set(key[0], slices.Replace(list, i, i+1, parts...))
+	if list = slices.Replace(list, i, i+1, parts...); len(parts) > 0 {
+		list = thinned(list, i)
+	}
+	g.set(key[0], list)
 }
 
 // forget is called before many rows come to be that begin with a byte.

@@ -112,7 +112,7 @@ func (g *garbage) take(key, stored []byte) bool {
 		return false
 	}
 	g.keys = append(g.keys, bytes.Clone(key))
-	g.size += int64(len(stored))
+	g.size += int64(len(key) + len(stored))
 	return true
 }
 

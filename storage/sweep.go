@@ -13,7 +13,7 @@ import (
 // read as they lie, one part of the file after the other, with the keys between which their own must be.
 
 // sweep is how much is read in one go: the leaves among so many pages, or as many of
-// them as so many bytes of memory can name.
+// them as so many bytes of memory can name. Their branches may take as much again.
 type sweep struct {
 	pages uint64
 	bytes int
@@ -22,7 +22,7 @@ type sweep struct {
 const (
 	sweepPages = 1 << 19
 	sweepBytes = 64 << 20
-	namedLeaf  = 64 // bytes of memory, besides its two keys
+	namedPage  = 64 // bytes of memory, besides its keys
 )
 
 // twig is a branch whose pages are leaves, and were not read yet.
@@ -32,9 +32,24 @@ type twig struct {
 	lowest, highest uint64 // of these pages
 }
 
-// sweepTree is tree for a large one, in no order.
+// sweepTree is tree for a large one, in no order. Where keys are long, a branch has as few
+// pages as a leaf has rows, and the file is swept more than once.
 func (r *fileReader) sweepTree(root uint64, fn func(element)) {
-	twigs := r.twigs(root, fn)
+	var twigs []twig
+	size := 0
+	r.eachTwig(root, fn, func(t twig) {
+		twigs = append(twigs, t)
+		if size += namedPage + len(t.to); size > r.most.bytes {
+			r.sweepTwigs(twigs, fn)
+			twigs, size = nil, 0
+		}
+	})
+	r.sweepTwigs(twigs, fn)
+}
+
+// sweepTwigs reads the leaves of twigs, one part of the file after the other.
+func (r *fileReader) sweepTwigs(twigs []twig, fn func(element)) {
+	slices.SortFunc(twigs, func(a, b twig) int { return cmp.Compare(a.page, b.page) })
 	for from := uint64(0); from < r.last.pages && !r.tired; from += r.most.pages {
 		var leaves []subtree
 		size := 0
@@ -47,21 +62,21 @@ func (r *fileReader) sweepTree(root uint64, fn func(element)) {
 				if e.page >= from && e.page-from < r.most.pages {
 					leaf := below(branch, i, t.to)
 					leaves = append(leaves, subtree{leaf.page, bytes.Clone(leaf.from), bytes.Clone(leaf.to)})
-					size += namedLeaf + len(leaf.from) + len(leaf.to)
+					size += namedPage + len(leaf.from) + len(leaf.to)
 				}
 			}
 			if size > r.most.bytes {
 				r.readLeaves(leaves, fn)
-				leaves, size = leaves[:0], 0
+				leaves, size = nil, 0
 			}
 		}
 		r.readLeaves(leaves, fn)
 	}
 }
 
-// twigs reads the branches of a tree. All its leaves are as deep as the first; in a damaged one
+// eachTwig reads the branches of a tree. All its leaves are as deep as the first; in a damaged one
 // they are read all the same, sooner or later.
-func (r *fileReader) twigs(root uint64, fn func(element)) (twigs []twig) {
+func (r *fileReader) eachTwig(root uint64, fn func(element), found func(twig)) {
 	leafDepth := -1
 	var descend func(t subtree, depth int)
 	descend = func(t subtree, depth int) {
@@ -73,7 +88,7 @@ func (r *fileReader) twigs(root uint64, fn func(element)) (twigs []twig) {
 			byPage := func(a, b element) int { return cmp.Compare(a.page, b.page) }
 			// Who speaks of a page behind the file's end is found out at once.
 			if highest := slices.MaxFunc(branch, byPage).page; highest < r.last.pages {
-				twigs = append(twigs, twig{t.page, bytes.Clone(t.to), slices.MinFunc(branch, byPage).page, highest})
+				found(twig{t.page, bytes.Clone(t.to), slices.MinFunc(branch, byPage).page, highest})
 				return
 			}
 		}
@@ -82,8 +97,6 @@ func (r *fileReader) twigs(root uint64, fn func(element)) (twigs []twig) {
 		}
 	}
 	descend(subtree{page: root}, 0)
-	slices.SortFunc(twigs, func(a, b twig) int { return cmp.Compare(a.page, b.page) })
-	return twigs
 }
 
 // again gives the elements of a branch that was found good before.

@@ -100,7 +100,8 @@ func (s *session) block(e *entry, args [][]byte) command.Reply {
 		return command.Fail(err)
 	}
 	w := s.waitForEntries(e, args)
-	defer s.server.hub.remove(w)
+	s.beginWait(w)
+	defer s.endWait(w)
 	return s.await(blockedCall{e: e, w: w, limit: limit, try: func(first bool) command.Reply {
 		if !first {
 			return s.afterLoss(e, args, s.attempt(e, args))
@@ -119,6 +120,14 @@ func (s *session) waitForEntries(e *entry, args [][]byte) *waiter {
 		return s.server.hub.queue(s.dbIndex(), e.keys(args), keyspace.Stream, args[group+1])
 	}
 	return s.server.hub.register(e.keys(args))
+}
+
+// beginWait and endWait stand around the time in which the hub has a waiter of the connection.
+func (s *session) beginWait(w *waiter) { s.weigh(&s.waitBytes, namesBytes(w.keys)) }
+
+func (s *session) endWait(w *waiter) {
+	s.server.hub.remove(w)
+	s.weigh(&s.waitBytes, 0)
 }
 
 // afterLoss gives the answer to one who waits where streams may have gone

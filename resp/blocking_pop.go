@@ -81,7 +81,8 @@ func (s *session) blockPop(e *entry, args [][]byte) command.Reply {
 	}
 	hub := s.server.hub
 	w := hub.queue(s.dbIndex(), e.pop.keys(e, args), e.pop.typ, nil)
-	defer hub.remove(w)
+	s.beginWait(w)
+	defer s.endWait(w)
 	if reply := s.popSeen(e, args, w); !reply.IsNull() && !happenedNot(reply) {
 		return reply
 	}

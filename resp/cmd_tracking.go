@@ -55,6 +55,7 @@ func clientTracking(s *session, args [][]byte) (command.Reply, error) {
 	}
 	s.server.tracking.begin(x, mode, prefixes)
 	s.tracker.Store(x)
+	s.weigh(&s.prefixBytes, namesBytes(x.prefixes))
 	return command.OK, nil
 }
 
@@ -216,6 +217,7 @@ func (s *session) trackingFlags() string {
 func (s *session) stopTracking() {
 	if x := s.tracker.Swap(nil); x != nil {
 		s.server.tracking.end(x)
+		s.weigh(&s.prefixBytes, 0)
 	}
 }
 

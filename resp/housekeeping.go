@@ -27,7 +27,7 @@ func (b *backlog) add(n int) {
 	}
 }
 
-// comes is told of bytes of a command or a transaction that is not complete. On a fast line many times the limit
+// comes is told of bytes that a connection has sent, or has the server keep. On a fast line many times the limit
 // would come between two looks of the housekeeper.
 func (b *backlog) comes(n int64) {
 	if limit := b.limit.Load(); n > 0 && limit > 0 && b.came.Add(n) > limit/8 {
@@ -160,11 +160,27 @@ func (s *Server) evict() {
 const connectionMemory = 16 << 10
 
 // memory estimates what the connection uses: replies that wait, bytes of the
-// command that is coming in, what MULTI and WATCH keep, and subscriptions.
+// command that is coming in, what MULTI and WATCH keep, and the keys, prefixes and channels that it waits for.
 func (s *session) memory() int64 {
-	n := connectionMemory + int64(s.guard.out.waiting()) + s.guard.held.Load() + s.txBytes.Load() + s.guard.room.Load()
+	n := connectionMemory + int64(s.guard.out.waiting()) + s.guard.held.Load() + s.guard.room.Load() +
+		s.txBytes.Load() + s.waitBytes.Load() + s.prefixBytes.Load()
 	if c := s.hears.Load(); c != nil {
 		n += c.bytes.Load()
+	}
+	return n
+}
+
+// weigh tells how large a part of that memory is now.
+func (s *session) weigh(part *atomic.Int64, bytes int) {
+	s.guard.out.all.comes(int64(bytes) - part.Swap(int64(bytes)))
+}
+
+// nameOverhead is what it costs, besides its bytes, that a connection is found by the name of a key, prefix or channel.
+const nameOverhead = 256
+
+func namesBytes(names []string) (n int) {
+	for _, name := range names {
+		n += nameOverhead + len(name)
 	}
 	return n
 }

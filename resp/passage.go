@@ -62,10 +62,7 @@ func (g *guardConn) awaitTurn(arrived, expected int) error {
 // beginMulti, queued and endMulti follow a transaction.
 func (g *guardConn) beginMulti() { g.passage.inMulti = true }
 
-func (g *guardConn) queued(bytes int) {
-	g.passage.queued += bytes
-	g.out.all.comes(int64(bytes))
-}
+func (g *guardConn) queued(bytes int) { g.passage.queued += bytes }
 
 func (g *guardConn) endMulti() {
 	g.cameWhole(g.passage.queued)

@@ -26,8 +26,6 @@ const (
 const (
 	// maxSubscriptions is how many one connection may have, of each kind.
 	maxSubscriptions = 100_000
-	// nameOverhead is what a subscription costs besides its name.
-	nameOverhead = 256
 	// maxPattern is how long a pattern may be, in bytes: every message is
 	// compared with all of them.
 	maxPattern = 1024
@@ -140,6 +138,7 @@ func (p *pubsub) subscribe(c *subscriber, kind audience, word string, names [][]
 			c.names[kind][name] = struct{}{}
 			c.counts[kind].Add(1)
 			c.bytes.Add(int64(len(name) + nameOverhead))
+			c.out.all.comes(int64(len(name) + nameOverhead))
 			if p.byName[kind][name] == nil {
 				p.byName[kind][name] = map[*subscriber]struct{}{}
 			}

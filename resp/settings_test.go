@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -114,6 +115,68 @@ func TestIncompleteCommandsAreEvicted(t *testing.T) {
 	})
 	c := dial(t, srv.Addr())
 	c.want("+OK", "AUTH", "pw")
+}
+
+// Whatever a client has the server keep for it, the operator sees who it is; it is forgotten with its
+// cause; and one who does not stop is evicted. Each command is short, or its bytes are the least of it.
+func TestWhatIsKeptForAClientCounts(t *testing.T) {
+	const limit = 4 << 20
+	names := func(n, size int) (all []string) {
+		for i := range n {
+			all = append(all, fmt.Sprintf("%0*d", size, i))
+		}
+		return all
+	}
+	each := func(size int, command ...string) func(n int) string {
+		return func(n int) string {
+			var frames strings.Builder
+			for _, name := range names(n*256/size, size) {
+				frames.WriteString(frame(append(command, name)...))
+			}
+			return frames.String()
+		}
+	}
+	for _, tc := range []struct {
+		what string
+		keep func(n int) string // commands that cost some 256 bytes, n times
+		end  string             // "": the client is unblocked
+	}{
+		{"prefixes", each(8000, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX"), frame("CLIENT", "TRACKING", "OFF")},
+		{"channels", each(8000, "SUBSCRIBE"), frame("RESET")},
+		{"watched keys", each(8000, "WATCH"), frame("UNWATCH")},
+		{"a transaction", func(n int) string { return frame("MULTI") + each(8000, "GET")(n) }, frame("DISCARD")},
+		{"lists", func(n int) string { return frame(slices.Concat([]string{"BLPOP"}, names(n, 5), []string{"0"})...) }, ""},
+		{"streams", func(n int) string {
+			return frame(slices.Concat([]string{"XREAD", "BLOCK", "0", "STREAMS"}, names(n, 5), names(n, 1))...)
+		}, ""},
+	} {
+		t.Run(tc.what, func(t *testing.T) {
+			t.Parallel()
+			srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
+			admin, c := dial(t, srv.Addr()), dial(t, srv.Addr())
+			id := strings.TrimPrefix(c.do("CLIENT", "ID"), ":")
+			go func() { _, _ = io.Copy(io.Discard, c.conn) }()
+			total := regexp.MustCompile(`tot-mem=(\d+)`)
+			shown := func() int {
+				found := total.FindStringSubmatch(admin.do("CLIENT", "LIST", "ID", id))
+				if found == nil {
+					t.Fatal("the client is gone")
+				}
+				n, _ := strconv.Atoi(found[1])
+				return n
+			}
+			c.write(tc.keep(limit / 256 / 4))
+			waitFor(t, "its memory to be shown", func() bool { return shown() > limit/5 })
+			if c.write(tc.end); tc.end == "" {
+				waitBlocked(t, srv, 1)
+				admin.want(":1", "CLIENT", "UNBLOCK", id)
+			}
+			waitFor(t, "its memory to be free", func() bool { return shown() < limit/10 })
+			_, _ = io.WriteString(c.conn, tc.keep(limit/256*5/4)) // it may not get to the end
+			waitFor(t, "it to be evicted", func() bool { return srv.Stats().Evicted.Load() == 1 })
+			admin.want("+PONG", "PING")
+		})
+	}
 }
 
 // A second is long enough for a gigabyte to come.

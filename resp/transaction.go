@@ -109,7 +109,7 @@ func (s *session) closeTx() {
 	s.txBytes.Store(0)
 }
 
-func (s *session) weighTx() { s.txBytes.Store(int64(s.tx.bytes + s.tx.keys)) }
+func (s *session) weighTx() { s.weigh(&s.txBytes, s.tx.bytes+s.tx.keys) }
 
 // queue keeps a command for EXEC, unless EXEC will refuse anyway.
 func (s *session) queue(e *entry, args [][]byte) {

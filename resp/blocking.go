@@ -99,8 +99,11 @@ func (s *session) block(e *entry, args [][]byte) command.Reply {
 	if err != nil {
 		return command.Fail(err)
 	}
-	w := s.waitForEntries(e, args)
-	s.beginWait(w)
+	keys := e.keys(args)
+	if !s.mayKeep(&s.names.keys, namesBytes(keys)) {
+		return noReply
+	}
+	w := s.waitForEntries(keys, args)
 	defer s.endWait(w)
 	return s.await(blockedCall{e: e, w: w, limit: limit, try: func(first bool) command.Reply {
 		if !first {
@@ -115,19 +118,16 @@ func (s *session) block(e *entry, args [][]byte) command.Reply {
 	}})
 }
 
-func (s *session) waitForEntries(e *entry, args [][]byte) *waiter {
+func (s *session) waitForEntries(keys, args [][]byte) *waiter {
 	if group := streamOption(args, "GROUP"); group > 0 {
-		return s.server.hub.queue(s.dbIndex(), e.keys(args), keyspace.Stream, args[group+1])
+		return s.server.hub.queue(s.dbIndex(), keys, keyspace.Stream, args[group+1])
 	}
-	return s.server.hub.register(e.keys(args))
+	return s.server.hub.register(keys)
 }
-
-// beginWait and endWait stand around the time in which the hub has a waiter of the connection.
-func (s *session) beginWait(w *waiter) { s.weigh(&s.waitBytes, namesBytes(w.keys)) }
 
 func (s *session) endWait(w *waiter) {
 	s.server.hub.remove(w)
-	s.weigh(&s.waitBytes, 0)
+	s.keeps(&s.names.keys, 0)
 }
 
 // afterLoss gives the answer to one who waits where streams may have gone

@@ -79,9 +79,11 @@ func (s *session) blockPop(e *entry, args [][]byte) command.Reply {
 	if err != nil {
 		return command.Fail(err)
 	}
-	hub := s.server.hub
-	w := hub.queue(s.dbIndex(), e.pop.keys(e, args), e.pop.typ, nil)
-	s.beginWait(w)
+	hub, keys := s.server.hub, e.pop.keys(e, args)
+	if !s.mayKeep(&s.names.keys, namesBytes(keys)) {
+		return noReply
+	}
+	w := hub.queue(s.dbIndex(), keys, e.pop.typ, nil)
 	defer s.endWait(w)
 	if reply := s.popSeen(e, args, w); !reply.IsNull() && !happenedNot(reply) {
 		return reply

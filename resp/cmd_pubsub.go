@@ -132,10 +132,14 @@ func (s *session) listen(kind audience, word string, names [][]byte) error {
 	if int(c.counts[kind].Load())+len(names) > maxSubscriptions {
 		return errTooManySubs
 	}
+	if !s.mayKeep(&s.names.channels, namesBytes(names)) {
+		return nil
+	}
 	s.pushReplies()
 	if err := s.server.pubsub.subscribe(c, kind, word, names); err != nil {
 		s.broken = true
 	}
+	s.keeps(&s.names.channels, c.bytes.Load())
 	s.guard.patient = true
 	if u := s.user.Load(); u != nil && !s.mayHear(u) {
 		s.end() // the user was changed meanwhile
@@ -149,13 +153,15 @@ func (s *session) unlisten(kind audience, word string, names [][]byte) {
 	if err := s.server.pubsub.unsubscribe(c, kind, word, names); err != nil {
 		s.broken = true
 	}
+	s.keeps(&s.names.channels, c.bytes.Load())
 	s.guard.patient = c.total() > 0
 }
 
 // stopListening ends all subscriptions without a word.
 func (s *session) stopListening() {
-	if c := s.hears.Load(); c != nil {
+	if c := s.hears.Load(); c != nil && c.total() > 0 { // the lock may be taken for long
 		s.server.pubsub.leave(c)
+		s.keeps(&s.names.channels, 0)
 		s.guard.patient = false
 	}
 }

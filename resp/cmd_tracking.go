@@ -53,9 +53,12 @@ func clientTracking(s *session, args [][]byte) (command.Reply, error) {
 	if mode.bcast && len(prefixes) == 0 {
 		prefixes = []string{""}
 	}
+	if !s.mayKeep(&s.names.prefixes, namesBytes(prefixes)) {
+		return noReply, nil
+	}
 	s.server.tracking.begin(x, mode, prefixes)
 	s.tracker.Store(x)
-	s.weigh(&s.prefixBytes, namesBytes(x.prefixes))
+	s.keeps(&s.names.prefixes, namesBytes(x.prefixes))
 	return command.OK, nil
 }
 
@@ -217,7 +220,7 @@ func (s *session) trackingFlags() string {
 func (s *session) stopTracking() {
 	if x := s.tracker.Swap(nil); x != nil {
 		s.server.tracking.end(x)
-		s.weigh(&s.prefixBytes, 0)
+		s.keeps(&s.names.prefixes, 0)
 	}
 }
 

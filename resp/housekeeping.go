@@ -13,6 +13,7 @@ const housePeriod = time.Second
 type backlog struct {
 	bytes atomic.Int64
 	came  atomic.Int64  // of long commands, since they last called for a look
+	names atomic.Int64  // that all connections wait for: names.go
 	limit *atomic.Int64 // 0: any
 	over  chan struct{} // capacity 1
 }
@@ -148,11 +149,16 @@ func (s *Server) evict() {
 		}
 		total -= used[most]
 		delete(used, most)
-		if !most.expelled.Swap(true) {
-			s.stats.Evicted.Add(1)
-			s.log.Warn("a RESP client was evicted: all together use more memory than maxmemory-clients", "client", most.describe(0))
-			most.guard.kill()
-		}
+		most.evict()
+	}
+}
+
+// evict ends the connection for the memory that it uses, from any goroutine.
+func (s *session) evict() {
+	if !s.expelled.Swap(true) {
+		s.server.stats.Evicted.Add(1)
+		s.server.log.Warn("a RESP client was evicted: all together use more memory than maxmemory-clients", "client", s.describe(0))
+		s.guard.kill()
 	}
 }
 
@@ -162,27 +168,7 @@ const connectionMemory = 16 << 10
 // memory estimates what the connection uses: replies that wait, bytes of the
 // command that is coming in, what MULTI and WATCH keep, and the keys, prefixes and channels that it waits for.
 func (s *session) memory() int64 {
-	n := connectionMemory + int64(s.guard.out.waiting()) + s.guard.held.Load() + s.guard.room.Load() +
-		s.txBytes.Load() + s.waitBytes.Load() + s.prefixBytes.Load()
-	if c := s.hears.Load(); c != nil {
-		n += c.bytes.Load()
-	}
-	return n
-}
-
-// weigh tells how large a part of that memory is now.
-func (s *session) weigh(part *atomic.Int64, bytes int) {
-	s.guard.out.all.comes(int64(bytes) - part.Swap(int64(bytes)))
-}
-
-// nameOverhead is what it costs, besides its bytes, that a connection is found by the name of a key, prefix or channel.
-const nameOverhead = 256
-
-func namesBytes(names []string) (n int) {
-	for _, name := range names {
-		n += nameOverhead + len(name)
-	}
-	return n
+	return connectionMemory + int64(s.guard.out.waiting()) + s.guard.held.Load() + s.guard.room.Load() + s.txBytes.Load() + s.names.bytes()
 }
 
 // class says which output limits hold for the connection.

@@ -138,7 +138,6 @@ func (p *pubsub) subscribe(c *subscriber, kind audience, word string, names [][]
 			c.names[kind][name] = struct{}{}
 			c.counts[kind].Add(1)
 			c.bytes.Add(int64(len(name) + nameOverhead))
-			c.out.all.comes(int64(len(name) + nameOverhead))
 			if p.byName[kind][name] == nil {
 				p.byName[kind][name] = map[*subscriber]struct{}{}
 			}

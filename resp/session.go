@@ -56,21 +56,20 @@ type session struct {
 	random     *rand.Rand
 	reads      command.Call // the read under way, kept for its memory
 
-	lastUsed    atomic.Int64 // by the server's stopwatch
-	busyAt      atomic.Int64 // likewise: when endIdle last found it busy
-	serving     atomic.Bool  // commands are being carried out
-	monitoring  atomic.Bool
-	noEvict     atomic.Bool
-	slowSince   atomic.Int64 // ms since 1970 since when more than the soft limit waits; 0: it does not
-	txBytes     atomic.Int64 // that MULTI and WATCH keep
-	waitBytes   atomic.Int64 // that the hub keeps while a call blocks
-	prefixBytes atomic.Int64 // that the prefixes of CLIENT TRACKING take
-	lastCmd     atomic.Pointer[entry]
-	queued      atomic.Int32               // commands in MULTI; -1: not in one
-	unblock     atomic.Pointer[chan bool]  // set while blocked; true: with an error
-	held        atomic.Bool                // by CLIENT PAUSE
-	hears       atomic.Pointer[subscriber] // once it has subscribed
-	tracker     atomic.Pointer[tracker]    // while it tracks keys
+	lastUsed   atomic.Int64 // by the server's stopwatch
+	busyAt     atomic.Int64 // likewise: when endIdle last found it busy
+	serving    atomic.Bool  // commands are being carried out
+	monitoring atomic.Bool
+	noEvict    atomic.Bool
+	slowSince  atomic.Int64 // ms since 1970 since when more than the soft limit waits; 0: it does not
+	txBytes    atomic.Int64 // that MULTI and WATCH keep
+	names      names
+	lastCmd    atomic.Pointer[entry]
+	queued     atomic.Int32               // commands in MULTI; -1: not in one
+	unblock    atomic.Pointer[chan bool]  // set while blocked; true: with an error
+	held       atomic.Bool                // by CLIENT PAUSE
+	hears      atomic.Pointer[subscriber] // once it has subscribed
+	tracker    atomic.Pointer[tracker]    // while it tracks keys
 
 	onCaughtUp func(error) // caughtUp, made once
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -121,16 +122,16 @@ func TestIncompleteCommandsAreEvicted(t *testing.T) {
 // cause; and one who does not stop is evicted. Each command is short, or its bytes are the least of it.
 func TestWhatIsKeptForAClientCounts(t *testing.T) {
 	const limit = 4 << 20
-	names := func(n, size int) (all []string) {
+	numbers := func(n, size int) (all []string) {
 		for i := range n {
-			all = append(all, fmt.Sprintf("%0*d", size, i))
+			all = append(all, fmt.Sprintf("%-*d", size, i))
 		}
 		return all
 	}
 	each := func(size int, command ...string) func(n int) string {
 		return func(n int) string {
 			var frames strings.Builder
-			for _, name := range names(n*256/size, size) {
+			for _, name := range numbers(n*nameOverhead/size, size) {
 				frames.WriteString(frame(append(command, name)...))
 			}
 			return frames.String()
@@ -138,16 +139,16 @@ func TestWhatIsKeptForAClientCounts(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		what string
-		keep func(n int) string // commands that cost some 256 bytes, n times
+		keep func(n int) string // commands that cost what n short names do
 		end  string             // "": the client is unblocked
 	}{
 		{"prefixes", each(8000, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX"), frame("CLIENT", "TRACKING", "OFF")},
 		{"channels", each(8000, "SUBSCRIBE"), frame("RESET")},
 		{"watched keys", each(8000, "WATCH"), frame("UNWATCH")},
 		{"a transaction", func(n int) string { return frame("MULTI") + each(8000, "GET")(n) }, frame("DISCARD")},
-		{"lists", func(n int) string { return frame(slices.Concat([]string{"BLPOP"}, names(n, 5), []string{"0"})...) }, ""},
+		{"lists", func(n int) string { return frame(slices.Concat([]string{"BLPOP"}, numbers(n, 5), []string{"0"})...) }, ""},
 		{"streams", func(n int) string {
-			return frame(slices.Concat([]string{"XREAD", "BLOCK", "0", "STREAMS"}, names(n, 5), names(n, 1))...)
+			return frame(slices.Concat([]string{"XREAD", "BLOCK", "0", "STREAMS"}, numbers(n, 5), slices.Repeat([]string{"0"}, n))...)
 		}, ""},
 	} {
 		t.Run(tc.what, func(t *testing.T) {
@@ -165,17 +166,53 @@ func TestWhatIsKeptForAClientCounts(t *testing.T) {
 				n, _ := strconv.Atoi(found[1])
 				return n
 			}
-			c.write(tc.keep(limit / 256 / 4))
+			c.write(tc.keep(limit / nameOverhead / 4))
 			waitFor(t, "its memory to be shown", func() bool { return shown() > limit/5 })
 			if c.write(tc.end); tc.end == "" {
 				waitBlocked(t, srv, 1)
 				admin.want(":1", "CLIENT", "UNBLOCK", id)
 			}
 			waitFor(t, "its memory to be free", func() bool { return shown() < limit/10 })
-			_, _ = io.WriteString(c.conn, tc.keep(limit/256*5/4)) // it may not get to the end
+			_, _ = io.WriteString(c.conn, tc.keep(limit/nameOverhead*5/4)) // it may not get to the end
 			waitFor(t, "it to be evicted", func() bool { return srv.Stats().Evicted.Load() == 1 })
+			waitFor(t, "all to be given back", func() bool { return srv.Stats().Clients.Load() == 1 && srv.backlog.names.Load() == 0 })
 			admin.want("+PONG", "PING")
 		})
+	}
+}
+
+// Subscribers stand in line at a lock, and so do those who leave. Not more are let into that line than there is
+// memory for; who wants little is, and who must not be evicted. Those who are turned away keep nobody from connecting.
+func TestACrowdOfSubscribersIsNotLetInLine(t *testing.T) {
+	t.Parallel()
+	const crowd, fit, channels = 12, 4, 1000
+	srv := startServer(t, Config{ClientMemory: (fit*channels + channels*3/4) * nameOverhead}, newFakeStore())
+	modest, protected := dial(t, srv.Addr()), dial(t, srv.Addr())
+	protected.want("+OK", "CLIENT", "NO-EVICT", "ON")
+	modest.want("+PONG", "PING")
+	many := []string{"SUBSCRIBE"}
+	for i := range channels {
+		many = append(many, strconv.Itoa(i))
+	}
+	srv.pubsub.mu.RLock()
+	unlock := sync.OnceFunc(srv.pubsub.mu.RUnlock)
+	defer unlock()
+	for i := range int64(crowd) {
+		dial(t, srv.Addr()).write(frame(many...))
+		waitFor(t, "him to be in line or gone", func() bool {
+			return srv.backlog.names.Load()/(channels*nameOverhead) == min(i+1, fit) && srv.Stats().Evicted.Load() >= i+1-fit
+		})
+	}
+	protected.write(frame(many...))
+	waitFor(t, "who is protected to be in line", func() bool { return srv.backlog.names.Load() > (fit+1)*channels*nameOverhead })
+	before := srv.backlog.names.Load()
+	modest.write(frame("SUBSCRIBE", "news"))
+	waitFor(t, "who is modest to be in line", func() bool { return srv.backlog.names.Load() > before })
+	unlock()
+	for _, c := range []*testClient{modest, protected} {
+		if got := c.read(); !strings.Contains(got, "subscribe") {
+			t.Errorf("he is told %s", got)
+		}
 	}
 }
 

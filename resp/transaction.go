@@ -109,7 +109,10 @@ func (s *session) closeTx() {
 	s.txBytes.Store(0)
 }
 
-func (s *session) weighTx() { s.weigh(&s.txBytes, s.tx.bytes+s.tx.keys) }
+func (s *session) weighTx() {
+	bytes := int64(s.tx.bytes + s.tx.keys)
+	s.server.backlog.comes(bytes - s.txBytes.Swap(bytes))
+}
 
 // queue keeps a command for EXEC, unless EXEC will refuse anyway.
 func (s *session) queue(e *entry, args [][]byte) {

@@ -70,6 +70,15 @@ func tightLoads() []tightLoad {
 		}
 	}
 	seen := func(_, i int) []string { return []string{"SET", fmt.Sprintf("%03d:seen", i%200*2), mb[:1<<10]} }
+	names := func(command string, last ...string) func(client, _ int) []string {
+		return func(client, _ int) []string {
+			args := []string{command}
+			for i := range 60_000 {
+				args = append(args, strconv.Itoa(client*60_000+i))
+			}
+			return append(args, last...)
+		}
+	}
 	const gigabit = 125_000_000
 	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
 	union := func(client, _ int) []string { return []string{"ZUNIONSTORE", fmt.Sprint("to", client), "1", "source"} }
@@ -147,6 +156,8 @@ func tightLoads() []tightLoad {
 			}
 		}},
 		{name: "pipelines of thousands", clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
+		{name: "workers who wait for 60 000 lists", clients: 300, pipeline: 1, command: names("BLPOP", "5")},
+		{name: "subscribers of 60 000 channels", clients: 300, pipeline: 1, command: names("SUBSCRIBE")},
 		{name: "readers who do not read", clients: 10, pipeline: 1, command: always("GET", "source"), before: func(t *testing.T, c *rawClient) {
 			value(10<<10)(t, c)
 			deafReaders(t, c)

@@ -197,17 +197,17 @@ func TestACrowdOfSubscribersIsNotLetInLine(t *testing.T) {
 	srv.pubsub.mu.RLock()
 	unlock := sync.OnceFunc(srv.pubsub.mu.RUnlock)
 	defer unlock()
+	each := namesBytes(many[1:])
 	for i := range int64(crowd) {
 		dial(t, srv.Addr()).write(frame(many...))
 		waitFor(t, "him to be in line or gone", func() bool {
-			return srv.backlog.names.Load()/(channels*nameOverhead) == min(i+1, fit) && srv.Stats().Evicted.Load() >= i+1-fit
+			return srv.backlog.names.Load() == min(i+1, fit)*each && srv.Stats().Evicted.Load() >= i+1-fit
 		})
 	}
 	protected.write(frame(many...))
-	waitFor(t, "who is protected to be in line", func() bool { return srv.backlog.names.Load() > (fit+1)*channels*nameOverhead })
-	before := srv.backlog.names.Load()
+	waitFor(t, "who is protected to be in line", func() bool { return srv.backlog.names.Load() == (fit+1)*each })
 	modest.write(frame("SUBSCRIBE", "news"))
-	waitFor(t, "who is modest to be in line", func() bool { return srv.backlog.names.Load() > before })
+	waitFor(t, "who is modest to be in line", func() bool { return srv.backlog.names.Load() == (fit+1)*each+namesBytes([]string{"news"}) })
 	unlock()
 	for _, c := range []*testClient{modest, protected} {
 		if got := c.read(); !strings.Contains(got, "subscribe") {

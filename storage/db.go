@@ -180,6 +180,7 @@ type DB struct {
 
 	disorder   chan struct{} // capacity 1: writers may have left much to keepOrder
 	disordered atomic.Int32  // number, from 1, of a shelf of active that is to be sorted; 0: none
+	tidying    sync.Mutex    // held by the reader who brings it in order
 	epoch      uint64        // raised when the table is replaced by a snapshot
 	closed     bool
 	failed     atomic.Pointer[error]

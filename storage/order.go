@@ -6,9 +6,12 @@ import "time"
 // long leave it to others: readers in a hurry to who reads a Snapshot, and writers,
 // who cannot be sent away, to a goroutine of the table's that is ahead of them.
 
-// tidy brings the shelf in order that a reader has found to be in none.
+// tidy brings the shelf in order that a reader has found to be in none. Who finds it so
+// meanwhile waits for that: each of a crowd would sort a copy of his own otherwise.
 func (db *DB) tidy() {
 	if i := int(db.disordered.Swap(0)) - 1; i >= 0 {
+		db.tidying.Lock()
+		defer db.tidying.Unlock()
 		if s, _, n, _ := db.unordered(byte(i)); n > fewRecent {
 			db.orderBeside(s)
 		}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -181,5 +182,31 @@ func TestOrderOfACopyIsTakenOver(t *testing.T) {
 		}
 		write(50, "later")
 		sameRows(t, o, want)
+	}
+}
+
+// Readers come one after the other to rows that are in no order, while the first of them sorts.
+func TestACrowdOfReadersSortsOnce(t *testing.T) {
+	allocated := func(readers int) uint64 {
+		db := tempDB(t, Options{light: true})
+		fill(db, 0, 100_000)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		var all sync.WaitGroup
+		for range readers {
+			all.Go(func() {
+				db.disordered.Store(int32(benchKey(0)[0]) + 1) // as a View does that meets them
+				db.tidy()
+			})
+		}
+		all.Wait()
+		runtime.ReadMemStats(&after)
+		if _, _, n, _ := db.unordered(benchKey(0)[0]); n > 0 {
+			t.Errorf("%d changes are in no order", n)
+		}
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	if one, crowd := allocated(1), allocated(16); crowd > one*3/2 {
+		t.Errorf("one reader takes %d KB, a crowd %d", one>>10, crowd>>10)
 	}
 }

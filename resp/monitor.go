@@ -10,6 +10,10 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 )
 
+// monitorBytes is how many bytes of a command's arguments are shown. Each may take four in the line: the longest
+// command would need a gigabyte on its way there, and end the monitor.
+const monitorBytes = 1 << 20
+
 // monitors are the connections of this node that see all commands of it.
 type monitors struct {
 	count atomic.Int32 // so that nobody pays while there are none
@@ -64,51 +68,39 @@ func (m *monitors) show(s *session, e *entry, args [][]byte) {
 		return
 	}
 	now := time.Now()
-	var b strings.Builder
-	fmt.Fprintf(&b, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, s.dbIndex(), s.addr)
-	for i, a := range args {
-		if e.hides(args, i) {
-			a = redacted
-		}
-		b.WriteByte(' ')
-		b.WriteString(quoteArg(a))
+	line := fmt.Appendf(getBuffer(), "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, s.dbIndex(), s.addr)
+	for _, a := range shownArgs(e, args, shownLimits{args: len(args), each: monitorBytes, all: monitorBytes}) {
+		line = appendQuoted(append(line, ' '), a)
 	}
-	b.WriteString("\r\n")
+	line = append(line, "\r\n"...)
+	defer putBuffer(line) // a long one may be on its way still, and is left alone
+	var t hearers
+	defer t.flush()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for c := range m.all {
 		if c == s && e.spec.Name == "RESET" {
 			continue // it is no monitor any more
 		}
-		_ = c.guard.out.push([]byte(b.String()), s.server.live.hardLimit(classPubsub))
+		_ = t.give(c.guard.out, line, s.server.live.hardLimit(classPubsub))
 	}
 }
 
-// quoteArg writes an argument as redis-cli takes it.
-func quoteArg(a []byte) string {
-	var b strings.Builder
-	b.WriteByte('"')
-	for _, c := range a {
-		switch {
-		case c == '"' || c == '\\':
-			b.WriteByte('\\')
-			b.WriteByte(c)
-		case c == '\n':
-			b.WriteString(`\n`)
-		case c == '\r':
-			b.WriteString(`\r`)
-		case c == '\t':
-			b.WriteString(`\t`)
-		case c == '\a':
-			b.WriteString(`\a`)
-		case c == '\b':
-			b.WriteString(`\b`)
-		case c < ' ' || c > '~':
-			fmt.Fprintf(&b, `\x%02x`, c)
-		default:
-			b.WriteByte(c)
+// appendQuoted writes an argument as redis-cli takes it.
+func appendQuoted(b, arg []byte) []byte {
+	const (
+		escaped, as = "\"\\\n\r\t\a\b", `"\nrtab`
+		hex         = "0123456789abcdef"
+	)
+	b = append(b, '"')
+	for _, c := range arg {
+		if c >= ' ' && c <= '~' && c != '"' && c != '\\' {
+			b = append(b, c)
+		} else if i := strings.IndexByte(escaped, c); i >= 0 {
+			b = append(b, '\\', as[i])
+		} else {
+			b = append(b, '\\', 'x', hex[c>>4], hex[c&15])
 		}
 	}
-	b.WriteByte('"')
-	return b.String()
+	return append(b, '"')
 }

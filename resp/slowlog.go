@@ -43,7 +43,8 @@ func (l *slowlog) isSlow(took time.Duration) bool {
 }
 
 func (l *slowlog) add(s *session, e *entry, args [][]byte, took time.Duration) {
-	kept := slowEntry{at: time.Now(), took: took, args: shownArgs(e, args), addr: s.addr, name: s.clientName()}
+	shown := shownArgs(e, args, shownLimits{args: slowArgs, each: slowArgBytes, all: slowArgs * slowArgBytes})
+	kept := slowEntry{at: time.Now(), took: took, args: shown, addr: s.addr, name: s.clientName()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastID++
@@ -66,21 +67,26 @@ func (l *slowlog) trimLocked() {
 	}
 }
 
-// shownArgs cuts arguments to a size that is worth keeping, and hides those
+// shownLimits say how much of a command is shown: how many arguments, how many bytes of each, and of all.
+type shownLimits struct{ args, each, all int }
+
+// shownArgs cuts arguments to a size that is worth showing, and hides those
 // that may be passwords.
-func shownArgs(e *entry, args [][]byte) [][]byte {
-	out := make([][]byte, 0, min(len(args), slowArgs))
+func shownArgs(e *entry, args [][]byte, most shownLimits) [][]byte {
+	out := make([][]byte, 0, min(len(args), most.args))
 	for i, a := range args {
+		n := min(len(a), most.each, most.all)
 		switch {
-		case i == slowArgs-1 && len(args) > slowArgs:
+		case most.all == 0, i == most.args-1 && len(args) > most.args:
 			return append(out, fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
 		case e.hides(args, i):
 			out = append(out, redacted)
-		case len(a) > slowArgBytes:
-			out = append(out, fmt.Appendf(nil, "%s... (%d more bytes)", a[:slowArgBytes], len(a)-slowArgBytes))
+		case n < len(a):
+			out = append(out, fmt.Appendf(nil, "%s... (%d more bytes)", a[:n], len(a)-n))
 		default:
 			out = append(out, a)
 		}
+		most.all -= n
 	}
 	return out
 }

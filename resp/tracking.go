@@ -16,12 +16,14 @@ import (
 const invalidateChannel = "__redis__:invalidate"
 
 const (
-	// trackedBytes is how much memory the table takes at most.
-	trackedBytes = 256 << 20
+	// trackedBytes is how much memory the table takes at most, and trackedShare what part of Config.ClientMemory.
+	trackedBytes, trackedShare = 256 << 20, 4
 	// heldKeys is how many keys may wait for a connection that is being served, a long one
 	// counting for each heldKeyBytes of it. One that misses more is told to forget everything.
 	heldKeys     = 100_000
 	heldKeyBytes = 256
+	// allHeldKeys is how many may wait for all connections until each has no more than its share of them.
+	allHeldKeys = 2 * heldKeys
 	// settleLimit is how long an answer waits at most for others to be told.
 	settleLimit = 100 * time.Millisecond
 	// deafLimit is how often the housekeeper finds no leader until this node may have
@@ -39,11 +41,13 @@ const (
 // replies are on their way, because one of them may carry the older value.
 type tracking struct {
 	server *Server
+	room   int // bytes that keys may take
 
 	mu       sync.Mutex
 	trackers map[*tracker]struct{}
 	keys     trackedKeys
 	prefixes map[string]map[*tracker]struct{}
+	waits    int // of all trackers
 	reached  uint64
 	advance  chan struct{} // closed when reached moves on; nil: nobody waits
 	unfollow func()
@@ -84,7 +88,11 @@ type invalidation struct {
 }
 
 func newTracking(s *Server) *tracking {
-	return &tracking{server: s, trackers: map[*tracker]struct{}{}, prefixes: map[string]map[*tracker]struct{}{}}
+	room := int64(trackedBytes)
+	if all := s.config.ClientMemory; all > 0 {
+		room = min(room, all/trackedShare)
+	}
+	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}, prefixes: map[string]map[*tracker]struct{}{}}
 }
 
 // begin adds a connection that is being served, or changes its mode and adds
@@ -160,7 +168,7 @@ func (t *tracking) remember(x *tracker, keys [][]byte, visible uint64) {
 func (t *tracking) evict() {
 	most := t.server.live.trackedKeys.Load()
 	for _, k := range t.keys.byName {
-		if (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= trackedBytes {
+		if (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= t.room {
 			return
 		}
 		for x := range k.readers() {
@@ -289,13 +297,26 @@ func (t *tracking) tell(x *tracker, msg invalidation) {
 		t.send(x, msg)
 		return
 	}
+	if len(x.waiting) > 0 && x.waiting[0].everything { // which is told later than this has happened
+		return
+	}
 	x.waiting = append(x.waiting, msg)
 	for _, key := range msg.keys {
-		x.waits += 1 + len(key)/heldKeyBytes
+		n := 1 + len(key)/heldKeyBytes
+		x.waits, t.waits = x.waits+n, t.waits+n
 	}
-	if msg.everything || x.waits > heldKeys {
-		x.waiting, x.waits = []invalidation{{everything: true}}, 0
+	if msg.everything || x.waits > heldKeys || t.waits > allHeldKeys && x.waits > allHeldKeys/len(t.trackers) {
+		t.takeWaiting(x)
+		x.waiting = []invalidation{{everything: true}}
 	}
+}
+
+// takeWaiting gives what was kept for a connection, and keeps it no longer.
+func (t *tracking) takeWaiting(x *tracker) []invalidation {
+	waiting := x.waiting
+	t.waits -= x.waits
+	x.waiting, x.waits = nil, 0
+	return waiting
 }
 
 // hold keeps what is to be told until release.
@@ -314,10 +335,8 @@ func (t *tracking) letGo(x *tracker) {
 
 func (t *tracking) release(x *tracker) {
 	x.held = false
-	waiting := x.waiting
-	x.waiting, x.waits = nil, 0
-	for i := range waiting {
-		t.send(x, waiting[i])
+	for _, msg := range t.takeWaiting(x) {
+		t.send(x, msg)
 	}
 	for request, index := range x.own {
 		if index <= t.reached {
@@ -358,10 +377,8 @@ func (x *tracker) withoutOwn(msg invalidation) invalidation {
 func (t *tracking) tellBefore(x *tracker, out []byte) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	waiting := x.waiting
-	x.waiting, x.waits = nil, 0
-	for i := range waiting {
-		if to, frame := t.addressed(x, waiting[i]); to == x.session {
+	for _, msg := range t.takeWaiting(x) {
+		if to, frame := t.addressed(x, msg); to == x.session {
 			out = append(out, frame...)
 		} else {
 			t.push(to, frame)

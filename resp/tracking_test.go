@@ -300,6 +300,76 @@ func TestTrackingIsBounded(t *testing.T) {
 	})
 }
 
+// A crowd that follows all keys is held up while many change. What is kept for them is bounded together, and
+// who has missed little is told just that.
+func TestWhatWaitsForACrowdOfCachesIsBounded(t *testing.T) {
+	t.Parallel()
+	srv := startServer(t, Config{}, newFakeStore())
+	var crowd []*testClient
+	for range 11 {
+		c := dial(t, srv.Addr())
+		c.do("HELLO", "3")
+		c.want("+OK", "CLIENT", "TRACKING", "ON", "BCAST")
+		crowd = append(crowd, c)
+	}
+	awaitRest(t, srv)
+	var trackers []*tracker
+	for _, s := range srv.clients() {
+		trackers = append(trackers, s.tracker.Load())
+		srv.tracking.hold(s.tracker.Load())
+	}
+	msg, most := invalidation{keys: []string{"k"}, requests: []uint64{0}}, 0
+	srv.tracking.mu.Lock()
+	for range heldKeys {
+		kept := 0
+		for _, x := range trackers[1:] {
+			srv.tracking.tell(x, msg)
+			kept += len(x.waiting)
+		}
+		most = max(most, kept)
+	}
+	srv.tracking.tell(trackers[0], msg)
+	srv.tracking.mu.Unlock()
+	if most > 2*allHeldKeys {
+		t.Errorf("%d messages were kept", most)
+	}
+	for _, x := range trackers {
+		srv.tracking.letGo(x)
+	}
+	if got := crowd[0].read(); got != `>["invalidate" ["k"]]` {
+		t.Errorf("who has missed one key is told %s", got)
+	}
+	if got := crowd[1].read(); got != `>["invalidate" null]` {
+		t.Errorf("one of the crowd is told %s", got)
+	}
+	crowd[1].want("+PONG", "PING") // and nothing more
+	srv.tracking.mu.Lock()
+	defer srv.tracking.mu.Unlock()
+	if srv.tracking.waits != 0 {
+		t.Errorf("all are told, and %d keys are counted as waiting", srv.tracking.waits)
+	}
+}
+
+// A node with little memory remembers fewer keys, and tells which it has given up.
+func TestTheTrackingTableFitsTheNode(t *testing.T) {
+	t.Parallel()
+	const memory, long = 4 << 20, 8000
+	srv := startServer(t, Config{ClientMemory: memory}, newFakeStore())
+	c := dial(t, srv.Addr())
+	c.do("HELLO", "3")
+	c.want("+OK", "CLIENT", "TRACKING", "ON")
+	fit := memory / trackedShare / (long + trackedKeyBytes + trackedItemBytes)
+	for i := range fit + 1 {
+		c.want("null", "GET", fmt.Sprintf("%0*d", long, i))
+	}
+	if _, keys, _, _ := srv.tracking.figures(); keys != fit {
+		t.Fatalf("%d keys are remembered, and %d fit", keys, fit)
+	}
+	if got := c.read(); !strings.HasPrefix(got, `>["invalidate" ["0`) {
+		t.Errorf("of the key that was given up the client is told %.40s", got)
+	}
+}
+
 // racingStore changes a key right after it was read, before the reply is on
 // its way.
 type racingStore struct {

@@ -2,9 +2,11 @@ package resp
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -86,6 +88,33 @@ func TestUnreadRepliesAreBounded(t *testing.T) {
 			t.Errorf("%d bytes of replies waited for one client, the limit is %d", most, 1<<20)
 		}
 	})
+}
+
+// A subscriber stands still while short messages come one by one. They cost about their bytes, which is
+// what is counted and limited, and he gets them in their order when he reads on.
+func TestShortMessagesThatWaitCostTheirBytes(t *testing.T) {
+	const messages, long = 3000, 256 << 10
+	srv := startServer(t, Config{}, newFakeStore())
+	subscriber, publisher := dialNarrow(t, srv.Addr()), dial(t, srv.Addr())
+	subscriber.do("SUBSCRIBE", "news")
+	for range moreThanSocketsHold / long {
+		publisher.want(":1", "PUBLISH", "news", strings.Repeat("x", long))
+	}
+	before := int64(heapInUse())
+	for i := range messages {
+		publisher.want(":1", "PUBLISH", "news", strconv.Itoa(i))
+	}
+	if each := (int64(heapInUse()) - before) / messages; each > 400 {
+		t.Errorf("a message of some 40 bytes that waits costs %d", each)
+	}
+	for range moreThanSocketsHold / long {
+		subscriber.read()
+	}
+	for i := range messages {
+		if got, want := subscriber.read(), fmt.Sprintf(`["message" "news" "%d"]`, i); got != want {
+			t.Fatalf("%.60s came, want %s", got, want)
+		}
+	}
 }
 
 // pipeListener accepts a connection that is no socket first. A socket stalls now and
@@ -291,4 +320,23 @@ func TestPanicEndsOneConnection(t *testing.T) {
 	}
 	c.wantClosed()
 	bystander.want("+PONG", "PING")
+}
+
+// A subscriber has thousands of patterns for one channel. A long message is too much for him after the first
+// of them, and is not made for the others: nobody could subscribe meanwhile.
+func TestNoMessageIsMadeForWhoWasDropped(t *testing.T) {
+	const patterns, long = 2000, 256 << 10
+	srv := startServer(t, Config{}, newFakeStore())
+	subscriber, publisher := dialNarrow(t, srv.Addr()), dial(t, srv.Addr())
+	publisher.want("+OK", "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0")
+	for i := range patterns {
+		subscriber.do("PSUBSCRIBE", fmt.Sprintf("[c%d]", i))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	publisher.want(":"+strconv.Itoa(patterns), "PUBLISH", "c", strings.Repeat("x", long))
+	runtime.ReadMemStats(&after)
+	if made := (after.TotalAlloc - before.TotalAlloc) / long; made > patterns/10 {
+		t.Errorf("the message was made %d times", made)
+	}
 }

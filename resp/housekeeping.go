@@ -8,7 +8,7 @@ import (
 // housePeriod is how often connections are looked at.
 const housePeriod = time.Second
 
-// backlog counts the bytes that wait in all outboxes, and calls for eviction
+// backlog counts the bytes that all outboxes keep, and calls for eviction
 // when they become too many.
 type backlog struct {
 	bytes atomic.Int64
@@ -168,7 +168,7 @@ const connectionMemory = 16 << 10
 // memory estimates what the connection uses: replies that wait, bytes of the
 // command that is coming in, what MULTI and WATCH keep, and the keys, prefixes and channels that it waits for.
 func (s *session) memory() int64 {
-	return connectionMemory + int64(s.guard.out.waiting()) + s.guard.held.Load() + s.guard.room.Load() + s.txBytes.Load() + s.names.bytes()
+	return connectionMemory + int64(s.guard.out.memory()) + s.guard.held.Load() + s.guard.room.Load() + s.txBytes.Load() + s.names.bytes()
 }
 
 // class says which output limits hold for the connection.

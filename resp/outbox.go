@@ -20,6 +20,9 @@ const (
 	// writeStep is how much is written under one deadline: a client that
 	// reads slowly but reads makes progress.
 	writeStep = 256 << 10
+	// shortFrames is below how many bytes frames that have to wait are copied together. The buffer
+	// that a message of 30 bytes comes in has 4 to 64 KiB.
+	shortFrames = pooledBuffer / 2
 	// lingerTime is how long a connection that the server ends stays open for
 	// the client to read its last reply.
 	lingerTime = time.Second
@@ -42,6 +45,7 @@ type outbox struct {
 	lent    bool   // what was held is being written: see lend
 	queue   []frames
 	size    int   // bytes in queue and being written
+	kept    int   // length of their buffers, of which each stays until its last byte is written
 	closing bool  // write what is there, then end
 	err     error // why nothing is written any more
 
@@ -50,7 +54,7 @@ type outbox struct {
 
 // frames are some that wait, of which the client may have a part already. The
 // buffer stays whole, because its size tells whether it is from the pool: what is
-// larger may be in the outboxes of others too.
+// larger may be in the outboxes of others too. One that is shorter than shortFrames is this outbox's own.
 type frames struct {
 	buffer []byte
 	sent   int
@@ -225,10 +229,31 @@ func (o *outbox) sendLocked(b []byte) {
 
 // queueLocked leaves what the socket did not take to run.
 func (o *outbox) queueLocked(b []byte, sent int) {
-	o.queue = append(o.queue, frames{b, sent})
+	if rest := b[sent:]; len(rest) < shortFrames {
+		o.joinLocked(rest)
+		o.countLocked(len(rest))
+		putBuffer(b)
+	} else {
+		o.queue = append(o.queue, frames{b, sent})
+		o.countLocked(len(b))
+	}
 	o.size += len(b) - sent
-	o.all.add(len(b) - sent)
 	o.changed.Broadcast()
+}
+
+// joinLocked copies b to the end of the queue.
+func (o *outbox) joinLocked(b []byte) {
+	if len(o.queue) == 0 || len(o.queue[len(o.queue)-1].buffer) >= shortFrames {
+		o.queue = append(o.queue, frames{})
+	}
+	last := &o.queue[len(o.queue)-1]
+	last.buffer = append(last.buffer, b...)
+}
+
+// countLocked is told of bytes of buffers that are taken, or given back.
+func (o *outbox) countLocked(n int) {
+	o.kept += n
+	o.all.add(n)
 }
 
 // awaitRoom waits until less than limit bytes wait for the client.
@@ -266,6 +291,13 @@ func (o *outbox) waiting() int {
 	return o.size + len(o.held)
 }
 
+// memory is waiting, and what the client has got of buffers that are not through.
+func (o *outbox) memory() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.kept + len(o.held)
+}
+
 // finish lets run end once the queue is empty.
 func (o *outbox) finish() {
 	o.mu.Lock()
@@ -292,7 +324,7 @@ func (o *outbox) failLocked(err error) {
 	if o.err == nil {
 		o.err = err
 	}
-	o.all.add(-o.size)
+	o.countLocked(-o.kept)
 	o.departedLocked(o.size)
 	o.held, o.queue, o.size = nil, nil, 0
 	o.changed.Broadcast()
@@ -328,7 +360,8 @@ func (o *outbox) next() ([]frames, bool) {
 }
 
 func (o *outbox) write(batch []frames) error {
-	for _, f := range batch {
+	for i, f := range batch {
+		batch[i] = frames{} // or its memory would stay until the last one is written
 		for b := f.buffer[f.sent:]; len(b) > 0; {
 			step := b[:min(len(b), writeStep)]
 			if err := o.conn.SetWriteDeadline(time.Now().Add(o.timeout)); err != nil {
@@ -340,20 +373,28 @@ func (o *outbox) write(batch []frames) error {
 				return err
 			}
 			b = b[n:]
-			o.mu.Lock()
-			n = min(n, o.size) // 0 if it failed meanwhile
-			o.size -= n
-			o.all.add(-n)
-			if len(o.departures) > 0 {
-				o.departures[0].exit.flowed(n)
-				o.departedLocked(n)
-			}
-			o.changed.Broadcast()
-			o.mu.Unlock()
+			o.wrote(n, f.buffer, len(b) == 0)
 		}
 		putBuffer(f.buffer)
 	}
 	return nil
+}
+
+// wrote is told that so many bytes of a buffer have gone to the client, and whether they were its last.
+func (o *outbox) wrote(n int, buffer []byte, last bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.err != nil { // nothing is counted any more
+		return
+	}
+	if o.size -= n; last {
+		o.countLocked(-len(buffer))
+	}
+	if len(o.departures) > 0 {
+		o.departures[0].exit.flowed(n)
+		o.departedLocked(n)
+	}
+	o.changed.Broadcast()
 }
 
 // Reply buffers go round: a session fills one, the outbox writes it.

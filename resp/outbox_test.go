@@ -106,6 +106,37 @@ func TestWhatOthersSendTooIsNotRecycled(t *testing.T) {
 	}
 }
 
+// A client reads three long replies but for the end of the last. That one is in memory still, and counts.
+func TestAReplyCountsUntilItsLastByteIsRead(t *testing.T) {
+	const long, unread = 8 << 20, writeStep
+	here, there := net.Pipe()
+	defer there.Close()
+	var written, limit atomic.Int64
+	o := newOutbox(here, time.Minute, &written, newBacklog(&limit))
+	before := int64(heapInUse())
+	for range 3 {
+		if err := o.push(make([]byte, long), 1<<30); err != nil {
+			t.Fatal(err)
+		}
+	}
+	go func() { _ = o.run() }() // until finish
+	defer o.finish()
+	read := func(n int64, left int) {
+		t.Helper()
+		if _, err := io.CopyN(io.Discard, there, n); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "what was read to be counted", func() bool { return o.waiting() == left })
+	}
+	read(3*long-unread, unread)
+	if taken := int64(heapInUse()) - before; o.memory() != long || o.all.bytes.Load() != long || taken > long*3/2 {
+		t.Errorf("%d bytes are taken, %d are counted for the client and %d for all, want %d", taken, o.memory(), o.all.bytes.Load(), long)
+	}
+	if read(unread, 0); o.memory() != 0 || o.all.bytes.Load() != 0 {
+		t.Errorf("all was read, and %d bytes are counted for the client and %d for all", o.memory(), o.all.bytes.Load())
+	}
+}
+
 // halfTaken is a connection that takes so many bytes at once.
 type halfTaken struct {
 	net.Conn

@@ -256,20 +256,22 @@ func (p *pubsub) deliver(kind audience, channel, message []byte, t *hearers) (re
 }
 
 // send encodes a message once a protocol version and queues it for each.
-func (p *pubsub) send(who map[*subscriber]struct{}, text []command.Reply, t *hearers) (receivers int64) {
+func (p *pubsub) send(who map[*subscriber]struct{}, text []command.Reply, t *hearers) int64 {
 	var frames [wire.RESP3 + 1][]byte
 	for c := range who {
 		proto := int(c.proto.Load())
 		if frames[proto] == nil {
+			if c.out.failed() != nil { // he may have thousands of patterns more that match
+				continue
+			}
 			frames[proto] = wire.AppendPush(getBuffer(), text, proto)
 		}
 		p.queue(c, frames[proto], t)
-		receivers++
 	}
 	for _, f := range frames {
 		putBuffer(f) // what is large may be on its way still, and is left alone
 	}
-	return receivers
+	return int64(len(who))
 }
 
 // queue puts a message before a subscriber, whom it drops if too much waits

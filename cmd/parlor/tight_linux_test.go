@@ -158,12 +158,16 @@ func tightLoads() []tightLoad {
 		{name: "pipelines of thousands", clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
 		{name: "workers who wait for 60 000 lists", clients: 300, pipeline: 1, command: names("BLPOP", "5")},
 		{name: "subscribers of 60 000 channels", clients: 300, pipeline: 1, command: names("SUBSCRIBE")},
+		{name: "watchers of 60 000 keys", clients: 300, pipeline: 1, command: names("WATCH")},
 		{name: "readers who do not read", clients: 10, pipeline: 1, command: always("GET", "source"), before: func(t *testing.T, c *rawClient) {
 			value(10<<10)(t, c)
 			deafReaders(t, c)
 		}},
 		{name: "subscribers who do not read", clients: 50, pipeline: 16, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), mb[:10<<10]}
+		}},
+		{name: "short messages to subscribers who do not read", clients: 5, pipeline: 1, before: deafSubscribers, command: func(client, _ int) []string {
+			return []string{"PUBLISH", strconv.Itoa(client), "hello"}
 		}},
 	}
 }

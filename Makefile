@@ -76,8 +76,8 @@ tight: ## three nodes with 1 GB each under loads that would take more: copies, l
 large-keys: ## how long single commands on keys of a million elements stop the state machine
 	PARLOR_LARGE=1000000 go test ./storage/redis -run 'LargeKeys$$' -count=1 -timeout 2h -v
 
-failover: ## ROUNDS=20 kills and transfers of the leader as a client sees them, and the memory of idle nodes
-	PARLOR_FAILOVER=$(or $(ROUNDS),20) go test ./cmd/parlor -run 'TestFailoverFigures$$' -count=1 -timeout 30m -v
+failover: ## ROUNDS=20 kills, transfers and standstills of the leader as a client sees them, and the memory of idle nodes
+	PARLOR_FAILOVER=$(or $(ROUNDS),20) go test ./cmd/parlor -run 'Test(Failover|Standstill)Figures$$' -count=1 -timeout 30m -v
 
 powercut: build ## a million writes on disks that forget what was not synced, while all power is cut (Linux, FUSE, root)
 	go -C testdata/powercut run . -parlor $(CURDIR)/parlor

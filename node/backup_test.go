@@ -165,7 +165,7 @@ func TestARestoreWaitsForItsMemberToCatchUp(t *testing.T) {
 	t.Parallel()
 	g, diskOf := formWithDisks(t, func(o *Options) {
 		renewing(o)
-		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 250*time.Millisecond, 250*time.Millisecond, 250*time.Millisecond
+		o.Timing.Heartbeat, o.Timing.Election = 250*time.Millisecond, 250*time.Millisecond
 	})
 	slow := g.members[g.follower()]
 	other := g.others(slow)[0]

@@ -126,22 +126,21 @@ const (
 // Timing is how patient a member is. Zero values take the defaults, which
 // suit a local network; tests are less patient.
 type Timing struct {
-	Heartbeat   time.Duration // silence before a follower asks for an election; default 1 s
-	Election    time.Duration // … and a candidate for another one; default 1 s
-	LeaderLease time.Duration // silence of the majority before a leader steps down; default 500 ms
-	Commit      time.Duration // before followers hear again what is committed, in case they missed it; default 50 ms
-	Propose     time.Duration // longest wait for a write or a read index; default 10 s
-	Tick        time.Duration // between looks at what is due; default 1 s
-	Stable      time.Duration // how long a new member must keep up to get a vote; default 3 s
-	Housekeep   time.Duration // between looks at checkpoint and membership; default 500 ms
-	Handover    time.Duration // longest wait for another leader when closing; default 2 s
-	Watchdog    time.Duration // a log append that takes longer ends the process; default 5 s
-	CertLife    time.Duration // of a member's certificate, which is renewed after two thirds of it; default 90 days
-	Reconnect   time.Duration // longest life of a connection between members; default 1 h
-	Compare     time.Duration // between comparisons of the members' states; default 2 s
-	Scrub       time.Duration // between pieces of their tables that they compare; default 16 s
-	Calm        time.Duration // there must be enough room for so long until an alarm ends; default 5 s
-	Forgive     time.Duration // until the leader ends the alarm of a member that does not answer; default 30 s
+	Heartbeat time.Duration // silence before a follower asks for an election, and of the majority before a leader steps down; default 1 s
+	Election  time.Duration // … and a candidate for another one; default 1 s
+	Commit    time.Duration // before followers hear again what is committed, in case they missed it; default 50 ms
+	Propose   time.Duration // longest wait for a write or a read index; default 10 s
+	Tick      time.Duration // between looks at what is due; default 1 s
+	Stable    time.Duration // how long a new member must keep up to get a vote; default 3 s
+	Housekeep time.Duration // between looks at checkpoint and membership; default 500 ms
+	Handover  time.Duration // longest wait for another leader when closing; default 2 s
+	Watchdog  time.Duration // a log append that takes longer ends the process; default 5 s
+	CertLife  time.Duration // of a member's certificate, which is renewed after two thirds of it; default 90 days
+	Reconnect time.Duration // longest life of a connection between members; default 1 h
+	Compare   time.Duration // between comparisons of the members' states; default 2 s
+	Scrub     time.Duration // between pieces of their tables that they compare; default 16 s
+	Calm      time.Duration // there must be enough room for so long until an alarm ends; default 5 s
+	Forgive   time.Duration // until the leader ends the alarm of a member that does not answer; default 30 s
 }
 
 func (o Options) withDefaults() Options {
@@ -193,7 +192,6 @@ func (l Limits) withDefaults() Limits {
 func (t Timing) withDefaults() Timing {
 	orDefault(&t.Heartbeat, time.Second)
 	orDefault(&t.Election, max(time.Second, t.Heartbeat))
-	orDefault(&t.LeaderLease, t.Heartbeat/2)
 	orDefault(&t.Commit, 50*time.Millisecond)
 	orDefault(&t.Propose, 10*time.Second)
 	orDefault(&t.Tick, time.Second)

@@ -54,7 +54,7 @@ func formWithDisks(t *testing.T, tune func(*Options)) (*group, func(m *Node) *di
 	disks := map[string]*disk{}
 	g := form(t, 3, func(o *Options) {
 		dir := o.Dir
-		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 5*time.Second, 5*time.Second, 5*time.Second
+		o.Timing.Heartbeat, o.Timing.Election = 5*time.Second, 5*time.Second
 		o.Timing.Watchdog = 2 * time.Minute // a disk is held for as long as the story takes
 		o.store = func(files raft.LogStore) raft.LogStore {
 			mu.Lock()

@@ -10,7 +10,7 @@ import (
 
 // patient members wait for a silent leader longer than any test.
 func patient(o *Options) {
-	o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 2*time.Minute, 2*time.Minute, 2*time.Minute
+	o.Timing.Heartbeat, o.Timing.Election = 2*time.Minute, 2*time.Minute
 }
 
 // The process of the leader ends: the others need not wait until it has been

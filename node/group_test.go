@@ -111,7 +111,7 @@ func (g *group) options(dir string) Options {
 			g.t.Errorf("fatal: %v", err)
 		},
 		Timing: Timing{
-			Heartbeat: slowness * 250 * time.Millisecond, Election: slowness * 250 * time.Millisecond, LeaderLease: slowness * 150 * time.Millisecond,
+			Heartbeat: slowness * 250 * time.Millisecond, Election: slowness * 250 * time.Millisecond,
 			Commit: 5 * time.Millisecond, Stable: 20 * time.Millisecond, Housekeep: slowness * 20 * time.Millisecond,
 			Tick: 50 * time.Millisecond, Handover: time.Second,
 		},

@@ -172,7 +172,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(n.id.NodeID)
 	c.HeartbeatTimeout = t.Heartbeat
 	c.ElectionTimeout = t.Election
-	c.LeaderLeaseTimeout = t.LeaderLease
+	c.LeaderLeaseTimeout = t.Heartbeat // nobody would take his place sooner
 	c.CommitTimeout = t.Commit
 	c.MaxAppendEntries = n.opt.Limits.appendMost
 	c.BatchApplyCh = true

@@ -39,7 +39,7 @@ func drifting(o *Options) {
 // settled is drifting in a group where nobody stands for election unasked.
 func settled(o *Options) {
 	drifting(o)
-	o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = time.Minute, time.Minute, time.Minute
+	o.Timing.Heartbeat, o.Timing.Election = time.Minute, time.Minute
 }
 
 func (g *group) waitQuarantine(m *Node) *Quarantine {

@@ -179,7 +179,7 @@ func TestALeaderThatClosesHandsOverAndChecksIn(t *testing.T) {
 	t.Parallel()
 	// Nobody would stand for election by himself while this test waits.
 	g := form(t, 3, func(o *Options) {
-		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = time.Minute, time.Minute, time.Minute
+		o.Timing.Heartbeat, o.Timing.Election = time.Minute, time.Minute
 	})
 	l := g.leader()
 	leader, dir := g.members[l], g.members[l].opt.Dir

@@ -103,7 +103,7 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	g := form(t, 3, func(o *Options) {
 		w.join(t, o)
 		// Nobody gives up meanwhile.
-		o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = slowness*5*time.Second, slowness*5*time.Second, slowness*5*time.Second
+		o.Timing.Heartbeat, o.Timing.Election = slowness*5*time.Second, slowness*5*time.Second
 	})
 	t.Cleanup(w.mend)
 	old := g.members[g.leader()]

@@ -260,7 +260,7 @@ func TestAMemberWithoutItsLogDoesNotStart(t *testing.T) {
 
 // settledTime has no elections of their own accord.
 func settledTime(o *Options) {
-	o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = 10*time.Second, 10*time.Second, 10*time.Second
+	o.Timing.Heartbeat, o.Timing.Election = 10*time.Second, 10*time.Second
 }
 
 // Folders of the first versions know the number of their last start only.

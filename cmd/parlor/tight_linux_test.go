@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -98,9 +97,7 @@ func tightLoads() []tightLoad {
 		}
 	}
 	pause := func(p *os.Process, stopped, running time.Duration) {
-		_ = p.Signal(syscall.SIGSTOP) // if it has ended, that is noticed later
-		time.Sleep(stopped)
-		_ = p.Signal(syscall.SIGCONT)
+		standStill(stopped, p)
 		time.Sleep(running)
 	}
 	slow := func(p *os.Process, _ time.Duration) { pause(p, 45*time.Millisecond, 5*time.Millisecond) }

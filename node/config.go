@@ -127,7 +127,7 @@ const (
 // suit a local network; tests are less patient.
 type Timing struct {
 	Heartbeat time.Duration // silence before a follower asks for an election, and of the majority before a leader steps down; default 1 s
-	Election  time.Duration // … and a candidate for another one; default 1 s
+	Election  time.Duration // before a candidate asks for another election; default 1 s
 	Commit    time.Duration // before followers hear again what is committed, in case they missed it; default 50 ms
 	Propose   time.Duration // longest wait for a write or a read index; default 10 s
 	Tick      time.Duration // between looks at what is due; default 1 s

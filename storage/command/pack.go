@@ -11,13 +11,18 @@ import (
 // either protocol get them, at a fraction of what a Reply for each would take.
 // The zero Pack is empty. What is added is copied, until it is too much for a reply.
 type Pack struct {
-	frames []byte
+	// A long one is in pieces until it is done. One slice that grows takes five times its length on the way, faster
+	// than the garbage is collected.
+	pieces [][]byte
+	before int    // bytes in them
+	frames []byte // behind them
 	n      int64
 }
 
 const (
-	packedElement = 24      // bytes that one is expected to take
-	packedAhead   = 4 << 10 // most that is taken for those expected
+	packedElement = 24        // bytes that one is expected to take
+	packedAhead   = 4 << 10   // most that is taken for those expected
+	packedPiece   = 128 << 10 // from how many on they are put aside
 )
 
 // NewPack gives an empty Pack for about so many elements.
@@ -26,12 +31,16 @@ func NewPack(elements int64) Pack {
 }
 
 // Full says that there is more than a reply may hold: whoever walks may stop.
-func (p *Pack) Full() bool { return len(p.frames) > keyspace.MaxReply }
+func (p *Pack) Full() bool { return p.before+len(p.frames) > keyspace.MaxReply }
 
 // Bulk adds an element.
 func (p *Pack) Bulk(b []byte) {
 	if p.Full() {
 		return
+	}
+	if len(p.frames) >= packedPiece {
+		p.pieces, p.before = append(p.pieces, bytes.Clone(p.frames)), p.before+len(p.frames)
+		p.frames = p.frames[:0]
 	}
 	p.header('$', int64(len(b)))
 	p.frames = append(append(p.frames, b...), '\r', '\n')
@@ -69,6 +78,9 @@ func (p *Pack) reply(kind Kind, err error) (Reply, error) {
 	}
 	if err != nil {
 		return Reply{}, err
+	}
+	if p.pieces != nil {
+		p.frames, p.pieces = bytes.Join(append(p.pieces, p.frames), nil), nil
 	}
 	return Reply{Kind: kind, Int: p.n, Str: p.frames}, nil
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+	"runtime"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -32,5 +34,29 @@ func TestWhatIsCollectedHasABound(t *testing.T) {
 	}
 	if _, err := l.Pairs(nil); err != ErrReplyTooLarge {
 		t.Errorf("a full list gives %v", err)
+	}
+}
+
+func TestALongPackTakesLittleMoreThanTwiceItsLength(t *testing.T) {
+	var elements [][]byte
+	for i := range 2000 {
+		elements = append(elements, bytes.Repeat([]byte{byte(i)}, i*7919%10_000))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	var p Pack
+	for _, e := range elements {
+		p.Bulk(e)
+	}
+	r, _ := p.Array(nil)
+	runtime.ReadMemStats(&after)
+	if took := int(after.TotalAlloc - before.TotalAlloc); took > len(r.Str)*5/2 {
+		t.Errorf("%d bytes have taken %d", len(r.Str), took)
+	}
+	got := r.Unpacked().Elems
+	for i, want := range elements {
+		if !bytes.Equal(got[i].Str, want) {
+			t.Fatalf("element %d is another one", i)
+		}
 	}
 }

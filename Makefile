@@ -38,7 +38,7 @@ types: ## check the types of the widget and the console, which the bundler does 
 	npx --yes -p typescript@7.0.2 tsc -p web
 
 golden: ## rewrite the golden files from what the code does now; read the diff
-	go test ./rules ./core ./resp ./cmd/parlor -update
+	go test ./rules ./core ./resp ./storage/redis ./cmd/parlor -update
 
 differential: ## a million random commands against a real redis-server, a million over sockets, and a million hostile ones
 	PARLOR_DIFFERENTIAL=1000000 go test ./storage/redis ./resp -run 'Differential|Hostile' -count=1 -timeout 60m -v

@@ -191,7 +191,7 @@ func (n *Node) raftConfig() *raft.Config {
 func (m *machine) openState(n *Node) error {
 	opened := time.Now()
 	m.fsm = raftfsm.New(raftfsm.Config{
-		DB: m.db, Table: n.opt.Table, Node: n.id.Origin(),
+		DB: m.db, Table: n.opt.Table, Node: n.id.Origin(), Boot: n.pending.boot,
 		Waiter: n.pending, Observer: n.observe, Effects: n.effects.tell, Fatal: n.opt.Fatal, Logger: n.log,
 		Stopwatch: func() time.Duration { return time.Since(opened) },
 	})

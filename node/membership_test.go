@@ -296,7 +296,7 @@ func TestTheBudgetIsThatOfTheSmallestMember(t *testing.T) {
 	await := func(smallest int64) {
 		t.Helper()
 		g.wait(fmt.Sprint("the budget of ", smallest>>20, " MB of memory"), func() (is bool) {
-			must(t, g.members[0].View(func(tx *keyspace.Tx) error { is = command.BudgetOf(tx) == smallest/8*3; return nil }))
+			must(t, g.members[0].View(func(tx *keyspace.Tx) error { is = command.BudgetOf(tx).Memory == smallest/8*3; return nil }))
 			return is
 		})
 	}

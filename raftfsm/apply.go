@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -107,7 +108,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 		x.tx.Record()
 	}
 	f.call.Tx, f.call.Now, f.call.Index = x.tx, f.state.Clock, l.Index
-	x.purse.budget = f.budgetOf(x.tx)
+	x.purse = newPurse(f.budgetOf(x.tx))
 	for more := true; more; {
 		n := 0
 		if n, more, err = f.window.fill(e, x.tx); err != nil {
@@ -133,8 +134,8 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	}
 	f.call.Tx = nil
 	f.commit(batch, l)
-	f.budget.Store(x.purse.budget)
-	f.heavy.Add(x.purse.spent / heavyStep) // who sees it sees the rows, too
+	f.budget.Store(x.purse.memory.budget)
+	f.heavy.Add(x.purse.memory.spent / heavyStep) // who sees it sees the rows, too
 	f.tellEffects(x.recording)
 	return nil
 }
@@ -152,7 +153,7 @@ func (x *run) item(it *Item) error {
 	if err != nil || !fresh {
 		return err
 	}
-	mine := it.Origin == f.cfg.Node && f.cfg.Waiter != nil && !f.replaying
+	mine := it.Origin == f.cfg.Node && it.Boot >= f.cfg.Boot && f.cfg.Waiter != nil && !f.replaying
 	x.request, x.read, x.looked = 0, 0, keyspace.Tally{}
 	if mine {
 		x.request = it.Seq
@@ -162,26 +163,27 @@ func (x *run) item(it *Item) error {
 	}
 	var result command.Result
 	before := x.batch.Mark()
+	x.purse.open()
 	if x.watchesHold(it.Request.Watches) {
 		if err := x.commands(first, &it.Request, &result); err != nil {
 			return err
 		}
 	}
 	if mine {
+		result.Err, result.Work = x.purse.refusal, x.purse.worked()
 		result.Request, result.Changed, result.Looked, result.Took = it.Seq, x.batch.Mark() != before, x.looked, x.stop()
 		f.done = append(f.done, outcome{it.Boot, it.Seq, result})
 	}
 	return nil
 }
 
-// commands runs those of a request, of which the first has that number in the entry. If there is no memory for one,
+// commands runs those of a request, of which the first has that number in the entry. If there is no memory or time for a write,
 // none is done: they may count on each other, as a DEL does on the COPY before it.
 func (x *run) commands(first int, req *command.Request, result *command.Result) error {
 	if x.request != 0 {
 		result.Replies = x.roomFor(len(req.Commands))
 	}
 	x.db = req.DB
-	x.purse.open()
 	begun, selects := x.savepoint(), req.Selects
 	for i, args := range req.Commands {
 		for len(selects) > 0 && selects[0].Before <= i {
@@ -194,7 +196,7 @@ func (x *run) commands(first int, req *command.Request, result *command.Result) 
 		if x.purse.refusal != nil {
 			x.rollBack(begun)
 			clear(result.Replies)
-			*result = command.Result{Err: x.purse.refusal}
+			result.Replies = nil
 			return nil
 		}
 		if x.request != 0 {
@@ -254,15 +256,19 @@ func (x *run) stop() (took time.Duration) {
 	return took
 }
 
-func (x *run) watchesHold(watches []command.Watch) bool {
-	for i := range watches {
-		x.tx.NextKey()
-		x.tx.Select(watches[i].DB)
-		if x.tx.Revision(watches[i].Key) != watches[i].Revision {
-			return false
-		}
+// watchesHold says false, too, if to look cannot be afforded: a key's revision is in one row with megabytes of its value.
+func (x *run) watchesHold(watches []command.Watch) (hold bool) {
+	if len(watches) == 0 {
+		return true
 	}
-	return true
+	x.purse.pay(x.tx, false, func() {
+		hold = !slices.ContainsFunc(watches, func(w command.Watch) bool {
+			x.tx.NextKey()
+			x.tx.Select(w.DB)
+			return x.tx.Revision(w.Key) != w.Revision
+		})
+	})
+	return hold
 }
 
 // command runs one command. Its own error is its reply; the error returned is
@@ -294,22 +300,24 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	// whether those before it ran.
 	f.source.Seed(x.seed, uint64(op)*0x9e3779b97f4a7c15)
 	var reply command.Reply
-	var err error
+	var err, refusal error
+	run := func() { reply, err = spec.Run(&f.call, args) }
 	if write {
-		reply, err = x.purse.pay(spec, &f.call, args)
+		x.purse.pay(x.tx, spec.Is(command.Module) || spec.Is(command.Internal), run)
+		refusal = x.purse.refusal
 	} else {
 		x.tx.Tally() // of the writes before it
-		reply, err = spec.Run(&f.call, args)
+		refusal = x.purse.read(x.tx, run)
 		x.looked.Add(x.tx.Tally())
 	}
-	if err != nil {
+	if err = cmp.Or(refusal, err); err != nil {
 		x.rollBack(begun)
 		return command.Fail(err), nil
 	}
 	if write {
 		size := int64(reply.Size())
 		x.answered += size
-		x.purse.spent += replyCopies * size
+		x.purse.memory.spent += replyCopies * size
 	} else {
 		size := reply.Size()
 		x.read, x.readAll = x.read+size, x.readAll+size

@@ -42,7 +42,10 @@ type Config struct {
 	DB    *storage.DB
 	Table *command.Table
 	// Node is the id of this node: requests with this origin are answered.
-	Node     [16]byte
+	Node [16]byte
+	// Boot is the number of this start. Nobody waits for requests of earlier ones, so their reads are left out: one
+	// that has ended the process does not end it again.
+	Boot     uint64
 	Waiter   Waiter   // may be nil
 	Observer Observer // may be nil
 	Effects  Effects  // may be nil; see Record
@@ -65,10 +68,10 @@ type FSM struct {
 	// table; raft does not send them again, but if it did, skipping is right.
 	opened    uint64
 	histories map[[16]byte]*history
-	broken    error                    // why the FSM does nothing more
-	replaying bool                     // entries whose requests were answered before
-	budgetOf  func(*keyspace.Tx) int64 // command.BudgetOf, but for tests
-	mostRead  int                      // keyspace.MaxReply, but for tests
+	broken    error                            // why the FSM does nothing more
+	replaying bool                             // entries whose requests were answered before
+	budgetOf  func(*keyspace.Tx) keyspace.Cost // command.BudgetOf, but for tests
+	mostRead  int                              // keyspace.MaxReply, but for tests
 
 	applied atomic.Uint64
 	level   atomic.Int64 // as readers see it; the state machine's own is in call

@@ -224,6 +224,15 @@ func TestReadsAreCarriedOutForWhoAsked(t *testing.T) {
 	}
 }
 
+func TestAReadThatHasEndedTheProcessDoesNotEndTheNext(t *testing.T) {
+	a := newMember(t, alice)
+	a.fsm.cfg.Boot = 2
+	a.apply(entry(1, request(alice, 1, 1, cmd("SET", "k", "v"), cmd("T.READPANIC")), request(alice, 2, 1, cmd("GET", "k"))))
+	if r := a.results[resultKey(2, 1)].Replies; len(r) != 1 || r[0].Text() != "v" {
+		t.Errorf("a read of this start is answered %+v", r)
+	}
+}
+
 func TestWrongNumberOfArgumentsIsAnswered(t *testing.T) {
 	a := newMember(t, alice)
 	a.apply(entry(1, request(alice, 1, 1, cmd("INCR"))))

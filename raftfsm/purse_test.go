@@ -14,8 +14,12 @@ import (
 	"github.com/parlorchat/parlor/storage/redis/redistest"
 )
 
-func budgetIs(bytes int64) func(*keyspace.Tx) int64 {
-	return func(*keyspace.Tx) int64 { return bytes }
+func budgetIs(bytes int64) func(*keyspace.Tx) keyspace.Cost {
+	return func(*keyspace.Tx) keyspace.Cost { return keyspace.Cost{Memory: bytes, Work: 1 << 40} }
+}
+
+func workIs(rows int64) func(*keyspace.Tx) keyspace.Cost {
+	return func(*keyspace.Tx) keyspace.Cost { return keyspace.Cost{Memory: 1 << 40, Work: rows} }
 }
 
 // answers are those to a request of the member: numbers, texts, and the codes of errors. One that is refused
@@ -61,6 +65,10 @@ func TestAnEntryTakesOnlySoMuch(t *testing.T) {
 			},
 			[][]string{{"1", "1"}, {"BUSY"}, {"BUSY"}, {"OK", "OK", "2", "2"}},
 		},
+		"a read that gathers too much": {
+			[][]command.Args{{cmd("SET", "a", "1"), cmd("HRANDFIELD", "huge", "4", "WITHVALUES"), cmd("SET", "b", "1")}},
+			[][]string{{"OK", "TOOSLOW", "OK"}},
+		},
 		"what was undone has taken its time": {
 			[][]command.Args{{cmd("COPY", "huge", "a")}, {cmd("COPY", "huge", "a")}, {cmd("COPY", "large", "a")}},
 			[][]string{{"OOM"}, {"BUSY"}, {"BUSY"}},
@@ -91,6 +99,104 @@ func TestAnEntryTakesOnlySoMuch(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A few bytes can ask for hours of searching. An entry ends in time, and short writes of others are done.
+func TestAnEntryWorksOnlySoLong(t *testing.T) {
+	const elements, budget = 10_000, 105_000
+	search, look := cmd("LREM", "list", "1", "absent"), cmd("LPOS", "list", "last")
+	times := func(n int, c command.Args) []command.Args { return slices.Repeat([]command.Args{c}, n) }
+	between := func(some []command.Args) []command.Args {
+		return slices.Concat(times(1, cmd("INCR", "n")), some, times(1, cmd("INCR", "n")))
+	}
+	for name, c := range map[string]struct {
+		requests [][]command.Args
+		want     string
+	}{
+		"a transaction that fits":  {[][]command.Args{between(times(10, search))}, "1" + strings.Repeat(" 0", 10) + " 2"},
+		"one that does not":        {[][]command.Args{between(times(11, search)), between(nil)}, "TOOSLOW | 1 2"},
+		"one that would by itself": {[][]command.Args{times(2, search), between(times(10, search)), between(nil)}, "0 0 | BUSY | 1 2"},
+		"the chat's own commands":  {[][]command.Args{times(11, search), times(2, cmd("T.SEARCH", "list"))}, "TOOSLOW | 0 0"},
+		"reads, of which other nodes know nothing": {
+			[][]command.Args{between(times(12, look)), {search, cmd("GET", "n"), look}},
+			"1" + strings.Repeat(" 10000", 10) + " TOOSLOW TOOSLOW 2 | 0 2 TOOSLOW",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var items []Item
+			for i, commands := range c.requests {
+				items = append(items, request(alice, 1, uint64(2+i), commands...))
+			}
+			asks, other := newMember(t, alice), newMember(t, bob)
+			for _, m := range []*member{asks, other} {
+				m.apply(entry(1, request(alice, 1, 1, cmd(slices.Concat([]string{"RPUSH", "list"}, make([]string, elements), []string{"last"})...))))
+				m.fsm.budgetOf = workIs(budget)
+				m.apply(entry(2, items...))
+			}
+			asks.sameAs(other)
+			var got []string
+			for _, it := range items {
+				got = append(got, strings.Join(asks.answers(it.Seq), " "))
+			}
+			if got := strings.Join(got, " | "); got != c.want {
+				t.Errorf("answered %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestWatchedKeysAreWorkToo(t *testing.T) {
+	m := newMember(t, alice)
+	m.apply(entry(1, request(alice, 1, 1, cmd("SET", "long", strings.Repeat("v", 1<<20)))))
+	m.fsm.budgetOf = workIs(1000)
+	watching := request(alice, 1, 2, cmd("SET", "k", "v"))
+	watching.Request.Watches = []command.Watch{{Key: []byte("long"), Revision: 1}}
+	m.apply(entry(2, watching))
+	if got := m.answers(2); !slices.Equal(got, []string{"TOOSLOW"}) || m.get("k") != "" {
+		t.Errorf("answered %q, and k is %q", got, m.get("k"))
+	}
+}
+
+// A write that counts one row more on one node could be refused there alone. Nodes differ in which reads they have
+// carried out before it, in where their rows are, and in whether anybody follows their effects.
+func TestWritesAreTheSameWorkOnEveryNode(t *testing.T) {
+	t.Parallel()
+	maker := &redistest.Maker{R: rand.New(rand.NewPCG(3, 4)), Base: 100}
+	reads, spared := newMember(t, alice), newMember(t, alice)
+	reads.follow()
+	reads.fsm.Record(true)
+	long := strings.Repeat("v", 2*keyspace.MaxElement)
+	for index := range uint64(300) {
+		var all, writes []Item
+		for len(all) < 60 {
+			args := cmd(maker.Command(maker.Pick(redistest.Templates...))...)
+			if len(all) == 0 {
+				args = cmd("SET", maker.Pick("string0", "string1"), long)
+			}
+			spec := reads.table.Find(args[0])
+			if spec == nil || strings.HasPrefix(spec.Name, "FLUSH") {
+				continue
+			}
+			it := request(alice, 1, 1+60*index+uint64(len(all)), args)
+			if all = append(all, it); !spec.Is(command.Write) {
+				it.Request.Commands = []command.Args{cmd("GET")} // keeps the place, and looks at nothing
+			}
+			writes = append(writes, it)
+		}
+		reads.apply(entry(1+index, all...))
+		spared.apply(entry(1+index, writes...))
+		for _, it := range writes {
+			key, args := resultKey(1, it.Seq), it.Request.Commands[0]
+			if a, b := reads.results[key].Work, spared.results[key].Work; a != b && len(args) > 1 {
+				t.Fatalf("%.40q is %d of work on one node and %d on another", args, a, b)
+			}
+		}
+		if index%50 == 0 {
+			spared.mustSnapshot()
+			spared.restart()
+		}
+	}
+	reads.settle().sameAs(spared.settle())
 }
 
 // Who follows effects hears nothing of a transaction that was undone.
@@ -128,7 +234,9 @@ func TestRequestsThatAreRefusedLeaveNothing(t *testing.T) {
 			items[i] = request(alice, 1, seq, commands...)
 		}
 		for _, m := range []*member{asks, other} {
-			m.fsm.budgetOf = budgetIs(1 << (10 + index%7))
+			if m.fsm.budgetOf = budgetIs(1 << (10 + index%7)); index%2 == 0 {
+				m.fsm.budgetOf = workIs(1 << (5 + index%7))
+			}
 			m.apply(entry(1+index, items...))
 		}
 		for i, it := range items {

@@ -33,6 +33,10 @@ func testTable() *command.Table {
 		}),
 		write("T.PANIC", func(*command.Call, [][]byte) (command.Reply, error) { panic("on purpose") }),
 		{Name: "T.READPANIC", Arity: 1, Flags: command.ReadOnly, Run: func(*command.Call, [][]byte) (command.Reply, error) { panic("on purpose") }},
+		{Name: "T.SEARCH", Arity: 2, Flags: command.Write | command.Module, Run: func(c *command.Call, args [][]byte) (command.Reply, error) {
+			n, err := c.LRem(args[1], []byte("absent"), 1, false)
+			return command.Int(n), err
+		}},
 		write("T.CALL", func(c *command.Call, args [][]byte) (command.Reply, error) {
 			s := fmt.Sprintf("now=%d index=%d op=%d random=%d,%d", c.Now, c.Index, c.Op, c.Rand.Uint64(), c.Rand.IntN(1000))
 			c.Set(args[1], []byte(s))

@@ -230,3 +230,17 @@ func TestTransactionOverBudget(t *testing.T) {
 	copies(2)
 	c.want("[:1 :1 :1]", "EXEC")
 }
+
+// Likewise one that may keep all nodes busy for too long.
+func TestTransactionThatTakesTooLong(t *testing.T) {
+	t.Parallel()
+	c := dial(t, startServer(t, Config{}, startNode(t)).Addr())
+	c.want("+OK", "SET", "long", strings.Repeat("v", 8<<20))
+	const times = 1500 // each might have to fetch the value anew
+	c.write(frame("MULTI") + frame("INCR", "done") + strings.Repeat(frame("SETNX", "long", "v"), times))
+	for range 2 + times {
+		c.read()
+	}
+	c.want("-"+command.ErrSlowWrite.Error(), "EXEC")
+	c.want(":1", "INCR", "done")
+}

@@ -56,6 +56,8 @@ type Result struct {
 	// Took is how long the node that took the request was busy with carrying it
 	// out; its way to the disks of the group is not in it.
 	Took time.Duration
+	// Work is what it has counted there, as keyspace.Cost.AllWork; also if it was refused.
+	Work int64
 	// Looked is how many keys its reads have found, and how many not.
 	Looked keyspace.Tally
 	// Err is set if there is no outcome to report: see the Err… values.

@@ -54,7 +54,7 @@ func (m *maker) lay() {
 // look walks rows for who makes others of them: what fn gets dies with the Tx.
 func (t *Tx) look(from, to []byte, fn func(key, value []byte) bool) {
 	if t.w != nil {
-		t.w.Look(from, to, fn)
+		t.w.Look(from, to, t.budget.walk(fn))
 	} else {
 		t.rows.Ascend(from, to, fn)
 	}
@@ -65,7 +65,7 @@ func (t *Tx) ascend(from, to []byte, fn func(key, value []byte) bool) {
 	if t.borrowed {
 		t.look(from, to, fn)
 	} else {
-		t.rows.Ascend(from, to, fn)
+		t.ascendRows(from, to, fn)
 	}
 }
 

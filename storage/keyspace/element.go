@@ -84,9 +84,9 @@ func (t *Tx) randomRow(prefix []byte, n int64, r *rand.Rand) (element, value []b
 		skip--
 		return skip >= 0
 	}
-	t.rows.Ascend(from, storage.EndOf(prefix), visit)
+	t.ascendRows(from, storage.EndOf(prefix), visit)
 	if skip >= 0 { // past the end: go round
-		t.rows.Ascend(prefix, storage.EndOf(prefix), visit)
+		t.ascendRows(prefix, storage.EndOf(prefix), visit)
 	}
 	return element, value
 }

@@ -91,7 +91,7 @@ func (g *StreamGroup) pendingOfPrefix(b, consumer []byte) []byte {
 func (t *Tx) XGroup(key, group []byte) (*StreamGroup, error) {
 	var o *object
 	var err error
-	if t.w != nil {
+	if t.mayChange() {
 		if o, err = t.write(key, Stream); err == nil && o.typ == None {
 			o = nil
 		}
@@ -101,7 +101,7 @@ func (t *Tx) XGroup(key, group []byte) (*StreamGroup, error) {
 	if o == nil || err != nil {
 		return nil, err
 	}
-	v, ok := t.rows.Get(groupRow(nil, o.id, group))
+	v, ok := t.getRow(groupRow(nil, o.id, group))
 	if !ok {
 		return nil, nil
 	}
@@ -139,7 +139,7 @@ func (t *Tx) XGroupCreate(key, group []byte, last StreamID, entriesRead int64) (
 		return false, ErrNoSuchKey
 	}
 	row := groupRow(nil, o.id, group)
-	if _, ok := t.rows.Get(row); ok {
+	if _, ok := t.getRow(row); ok {
 		return false, nil
 	}
 	g := StreamGroup{Last: last, EntriesRead: entriesRead}
@@ -178,7 +178,7 @@ func (t *Tx) XEachGroup(key []byte, fn func(name []byte, g *StreamGroup) bool) e
 	prefix := groupRow(nil, o.id, nil)
 	var names [][]byte
 	var values [][]byte
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		names, values = append(names, bytes.Clone(k[len(prefix):])), append(values, v)
 		return true
 	})
@@ -219,7 +219,7 @@ func (g *StreamGroup) consumer(name []byte) *consumer {
 			return c
 		}
 	}
-	v, ok := g.t.rows.Get(g.consumerRow(nil, name))
+	v, ok := g.t.getRow(g.consumerRow(nil, name))
 	if !ok {
 		return nil
 	}
@@ -311,7 +311,7 @@ func (g *StreamGroup) eachPendingRow(c *consumer, fn func(key, value []byte)) {
 
 // Lookup gives a pending entry.
 func (g *StreamGroup) Lookup(id StreamID) (Pending, bool) {
-	v, ok := g.t.rows.Get(g.pendingRow(nil, id))
+	v, ok := g.t.getRow(g.pendingRow(nil, id))
 	if !ok {
 		return Pending{}, false
 	}
@@ -333,7 +333,7 @@ func (p Pending) encode() []byte {
 func (g *StreamGroup) Give(p Pending) {
 	c := g.consumer(p.Consumer)
 	row := g.pendingRow(nil, p.ID)
-	old, had := g.t.rows.Get(row)
+	old, had := g.t.getRow(row)
 	owner := []byte(nil)
 	if had {
 		owner = old[16:]
@@ -361,7 +361,7 @@ func (g *StreamGroup) disown(owner []byte, id StreamID) {
 // Ack ends that an entry is pending, and says whether it was.
 func (g *StreamGroup) Ack(id StreamID) bool {
 	row := g.pendingRow(nil, id)
-	old, had := g.t.rows.Get(row)
+	old, had := g.t.getRow(row)
 	if !had {
 		return false
 	}
@@ -379,7 +379,7 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 		return
 	}
 	if consumer == nil {
-		g.t.rows.Ascend(g.pendingRow(nil, from), append(g.pendingRow(nil, to), 0), func(k, v []byte) bool {
+		g.t.ascendRows(g.pendingRow(nil, from), append(g.pendingRow(nil, to), 0), func(k, v []byte) bool {
 			return fn(decodePending(readStreamID(k[len(k)-16:]), v))
 		})
 		return
@@ -388,7 +388,7 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 	var ids []StreamID
 	for {
 		ids = ids[:0]
-		g.t.rows.Ascend(start, end, func(k, _ []byte) bool {
+		g.t.ascendRows(start, end, func(k, _ []byte) bool {
 			ids = append(ids, readStreamID(k[len(k)-16:]))
 			return len(ids) < 128
 		})
@@ -421,22 +421,22 @@ func (g *StreamGroup) PendingSpan() (first, last StreamID) {
 			return false
 		}
 	}
-	g.t.rows.Ascend(prefix, storage.EndOf(prefix), one(&first))
-	g.t.rows.Descend(prefix, storage.EndOf(prefix), one(&last))
+	g.t.ascendRows(prefix, storage.EndOf(prefix), one(&first))
+	g.t.descendRows(prefix, storage.EndOf(prefix), one(&last))
 	return first, last
 }
 
 // EachConsumer walks the stored consumers in order of their names.
 func (g *StreamGroup) EachConsumer(fn func(c Consumer) bool) {
 	prefix := g.row(nil, kindConsumer)
-	g.t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	g.t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		return fn(decodeConsumer(k[len(prefix):], v))
 	})
 }
 
 // Entry gives the fields of an entry of the group's stream.
 func (g *StreamGroup) Entry(id StreamID) (fields [][]byte, ok bool) {
-	v, ok := g.t.rows.Get(entryRow(nil, g.o.id, id))
+	v, ok := g.t.getRow(entryRow(nil, g.o.id, id))
 	if !ok {
 		return nil, false
 	}

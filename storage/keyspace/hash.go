@@ -25,7 +25,7 @@ func (t *Tx) hget(o *object, field []byte) (value []byte, ok bool) {
 			return nil, false
 		}
 		t.buf = elementRow(t.buf[:0], rowHash, o.id, field)
-		return t.rows.Get(t.buf)
+		return t.getRow(t.buf)
 	case o.timed != 0:
 		all := t.fields(o)
 		if i := index(all, field); i >= 0 {
@@ -153,7 +153,7 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 		t.setTime(o, field, max(at, 0))
 	}
 	t.buf = elementRow(t.buf[:0], rowHash, o.id, field)
-	old, had := t.rows.Get(t.buf)
+	old, had := t.getRow(t.buf)
 	t.putRow(o, t.buf, old, had, value)
 	if !had {
 		o.count++
@@ -268,7 +268,7 @@ func (t *Tx) hdel(o *object, field []byte) bool {
 
 func (t *Tx) dropElement(o *object, first byte, element []byte) bool {
 	t.buf = elementRow(t.buf[:0], first, o.id, element)
-	old, had := t.rows.Get(t.buf)
+	old, had := t.getRow(t.buf)
 	if had {
 		t.dropRow(o, t.buf, old)
 		o.count--
@@ -287,7 +287,7 @@ func (t *Tx) unspill(o *object, first byte) {
 	}
 	var body []byte
 	prefix := appendID(nil, first, o.id)
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		body = appendItem(body, k[elementHead:])
 		if first == rowHash {
 			if len(v) > 512 {
@@ -311,7 +311,7 @@ func (t *Tx) unspillTimed(o *object) {
 	var all []timedField
 	size := 0
 	prefix := appendID(nil, rowHash, o.id)
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		size += len(k) + len(v)
 		if shrunk(0, size) {
 			all = append(all, timedField{field: bytes.Clone(k[elementHead:]), value: bytes.Clone(v)})
@@ -360,7 +360,7 @@ func (t *Tx) HEach(key []byte, fn func(field, value []byte) bool) error {
 	}
 	passed := t.passed(o)
 	prefix := appendID(nil, rowHash, o.id)
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		if _, is := passed[string(k[elementHead:])]; is {
 			return true
 		}

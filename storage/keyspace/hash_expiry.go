@@ -151,7 +151,7 @@ func (t *Tx) timeOf(o *object, field []byte) int64 {
 		return 0
 	}
 	t.buf = timeOfRow(t.buf[:0], o.id, field)
-	v, ok := t.rows.Get(t.buf)
+	v, ok := t.getRow(t.buf)
 	if !ok {
 		return 0
 	}
@@ -195,7 +195,7 @@ func (t *Tx) setTime(o *object, field []byte, at int64) {
 // latest looks for the time at which the last field of a large hash expires.
 func (t *Tx) latest(o *object) (at int64) {
 	from, to := fieldAtRow(nil, o.id, o.firstDue, nil)[:fieldAtHead-placeSize], fieldAtRow(nil, o.id, o.lastDue+1, nil)[:fieldAtHead-placeSize]
-	t.rows.Descend(from, to, func(k, _ []byte) bool {
+	t.descendRows(from, to, func(k, _ []byte) bool {
 		at = int64(binary.BigEndian.Uint64(k[10:]))
 		return false
 	})
@@ -207,7 +207,7 @@ func (t *Tx) latest(o *object) (at int64) {
 func (t *Tx) dueFields(o *object, fn func(field []byte) bool) (next int64) {
 	from := fieldAtRow(nil, o.id, o.firstDue, nil)[:fieldAtHead-placeSize]
 	end := storage.EndOf(appendID(nil, rowField, o.id))
-	t.rows.Ascend(from, end, func(k, _ []byte) bool {
+	t.ascendRows(from, end, func(k, _ []byte) bool {
 		at := int64(binary.BigEndian.Uint64(k[10:]))
 		if at <= t.now && fn(k[fieldAtHead:]) {
 			return true
@@ -286,7 +286,7 @@ func (t *Tx) randomField(o *object, r *rand.Rand) (field, value []byte) {
 	// Most of them are due: choose among the others.
 	passed := t.passed(o)
 	skip := r.Int64N(o.count - int64(len(passed)))
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		if _, is := passed[string(k[elementHead:])]; is {
 			return true
 		}
@@ -364,7 +364,7 @@ func (t *Tx) fieldTime(o *object, field []byte) (at int64, ok bool) {
 		return 0, false
 	}
 	t.buf = elementRow(t.buf[:0], rowHash, o.id, field)
-	if _, ok = t.rows.Get(t.buf); !ok {
+	if _, ok = t.getRow(t.buf); !ok {
 		return 0, false
 	}
 	at = t.timeOf(o, field)

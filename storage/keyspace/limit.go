@@ -79,9 +79,10 @@ func (l *limited) looking(fn func(key, value []byte) bool) func(key, value []byt
 }
 
 // Work is for commands that work long on few rows: they call it before they do as much as it is
-// to pass so many, some 100 ns each. It counts for Within, and a long reader may wait for his
-// turn. It has no effect on a write.
+// to pass so many, some 100 ns each. It counts for Within and Afford, and a long reader may wait
+// for his turn.
 func (t *Tx) Work(rows int) {
+	t.budget.work(int64(rows))
 	if w, ok := t.rows.(storage.Worker); ok {
 		w.Work(rows)
 	}

@@ -191,7 +191,7 @@ func (t *Tx) lwalk(o *object, from, n int64, reverse bool, fn func(element []byt
 	a, b := listRow(nil, o.id, start), listRow(nil, o.id, start+uint64(n))
 	visit := func(_, v []byte) bool { return fn(v) }
 	if reverse {
-		t.rows.Descend(a, b, visit)
+		t.descendRows(a, b, visit)
 	} else {
 		t.ascend(a, b, visit)
 	}
@@ -209,7 +209,7 @@ func (t *Tx) lget(o *object, start uint64, n int64, reverse bool, fn func(elemen
 			i = uint64(n) - 1 - i
 		}
 		t.buf = listRow(t.buf[:0], o.id, start+i)
-		element, ok := t.rows.Get(t.buf)
+		element, ok := t.getRow(t.buf)
 		if !ok || !fn(element) {
 			return
 		}

@@ -66,7 +66,7 @@ func (t *Tx) part(o *object, at, n int64) []byte {
 	if last-first < fewElements { // see there
 		for chunk := first; chunk <= last; chunk++ {
 			t.buf = chunkRow(t.buf[:0], o.id, chunk)
-			if value, ok := t.rows.Get(t.buf); ok {
+			if value, ok := t.getRow(t.buf); ok {
 				put(chunk, value)
 			}
 		}
@@ -156,7 +156,7 @@ func (t *Tx) patch(o *object, at int64, with []byte) {
 		part := with[:min(len(with), stringChunk-from)]
 		at, with = at+int64(len(part)), with[len(part):]
 		t.buf = chunkRow(t.buf[:0], o.id, chunk)
-		old, had := t.rows.Get(t.buf)
+		old, had := t.getRow(t.buf)
 		if !had && zeros(part) {
 			continue
 		}

@@ -66,7 +66,7 @@ func (t *Tx) sadd(o *object, member []byte) error {
 		o.body = nil
 	}
 	t.buf = elementRow(t.buf[:0], rowSet, o.id, member)
-	if _, had := t.rows.Get(t.buf); !had {
+	if _, had := t.getRow(t.buf); !had {
 		t.putRow(o, t.buf, nil, false, nil)
 		o.count++
 	}
@@ -166,7 +166,7 @@ func (t *Tx) SHas(key, member []byte) (bool, error) {
 		return had, nil
 	}
 	t.buf = elementRow(t.buf[:0], rowSet, o.id, member)
-	_, had := t.rows.Get(t.buf)
+	_, had := t.getRow(t.buf)
 	return had, nil
 }
 

@@ -222,7 +222,7 @@ func (t *Tx) XGet(key []byte, id StreamID) (fields [][]byte, ok bool, err error)
 		return nil, false, err
 	}
 	t.buf = entryRow(t.buf[:0], o.id, id)
-	v, ok := t.rows.Get(t.buf)
+	v, ok := t.getRow(t.buf)
 	if !ok {
 		return nil, false, nil
 	}
@@ -251,7 +251,7 @@ func (t *Tx) xwalk(o *object, from, to StreamID, reverse bool, fn func(id Stream
 	end := append(entryRow(nil, o.id, to), 0)
 	visit := func(k, v []byte) bool { return fn(readStreamID(k[streamHead:]), v) }
 	if reverse {
-		t.rows.Descend(start, end, visit)
+		t.descendRows(start, end, visit)
 	} else {
 		t.ascend(start, end, visit)
 	}
@@ -272,7 +272,7 @@ func (t *Tx) XDelAll(key []byte, ids []StreamID) (removed int64, err error) {
 	lost := false
 	for _, id := range ids {
 		t.buf = entryRow(t.buf[:0], o.id, id)
-		old, had := t.rows.Get(t.buf)
+		old, had := t.getRow(t.buf)
 		if !had {
 			continue
 		}
@@ -301,7 +301,7 @@ func (t *Tx) findFirst(o *object) {
 		return
 	}
 	start, end := entryRow(nil, o.id, was), append(entryRow(nil, o.id, MaxStreamID), 0)
-	t.rows.Ascend(start, end, func(k, _ []byte) bool {
+	t.ascendRows(start, end, func(k, _ []byte) bool {
 		o.first = readStreamID(k[streamHead:])
 		return false
 	})
@@ -309,30 +309,38 @@ func (t *Tx) findFirst(o *object) {
 
 // XTrimMin removes up to limit entries (0: all) below min.
 func (t *Tx) XTrimMin(key []byte, min StreamID, limit int) (removed int64, err error) {
-	return t.xtrim(key, limit, func(id StreamID, _ int64) bool { return id.Less(min) })
+	return t.xtrim(key, func(o *object) (n int64) {
+		t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, _ []byte) bool {
+			if !id.Less(min) {
+				return false
+			}
+			n++
+			return n != int64(limit)
+		})
+		return n
+	})
 }
 
 // XTrimLen removes up to limit entries (0: all) from the beginning, until there
 // are no more than n.
 func (t *Tx) XTrimLen(key []byte, n int64, limit int) (removed int64, err error) {
-	return t.xtrim(key, limit, func(_ StreamID, left int64) bool { return left > n })
+	return t.xtrim(key, func(o *object) int64 {
+		over := o.count - min(max(n, 0), o.count)
+		if limit > 0 {
+			return min(over, int64(limit))
+		}
+		return over
+	})
 }
 
-func (t *Tx) xtrim(key []byte, limit int, doomed func(id StreamID, left int64) bool) (removed int64, err error) {
+// xtrim removes as many entries from the beginning as doomed says.
+func (t *Tx) xtrim(key []byte, doomed func(*object) int64) (removed int64, err error) {
 	o, err := t.write(key, Stream)
 	if err != nil || o.typ == None || o.count == 0 {
 		return 0, err
 	}
 	defer t.Borrow()()
-	var first StreamID // of those that stay
-	t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, _ []byte) bool {
-		if (limit > 0 && removed >= int64(limit)) || !doomed(id, o.count-removed) {
-			first = id
-			return false
-		}
-		removed++
-		return true
-	})
+	removed = doomed(o)
 	switch stay := o.count - removed; {
 	case removed == 0:
 		return 0, nil
@@ -342,22 +350,26 @@ func (t *Tx) xtrim(key []byte, limit int, doomed func(id StreamID, left int64) b
 		}
 	default:
 		t.dropEntries(o, removed)
-		o.first, o.count = first, stay // XTRIM does not raise the highest deleted id, as in Redis
 	}
 	t.save(o)
 	return removed, nil
 }
 
-// dropEntries drops the rows of the first n entries, of one at least.
+// dropEntries removes the first n entries. It does not raise the highest deleted id, as XTRIM of Redis does not.
 func (t *Tx) dropEntries(o *object, n int64) {
-	e := t.edit(o, n)
+	e, stay := t.edit(o, n), o.count-n
+	var first StreamID // of those
 	t.xwalk(o, o.first, MaxStreamID, false, func(id StreamID, v []byte) bool {
+		if n--; n < 0 {
+			first = id
+			return false
+		}
 		t.buf = entryRow(t.buf[:0], o.id, id)
 		e.drop(t.buf, v)
-		n--
-		return n > 0
+		return true
 	})
 	e.apply()
+	o.first, o.count = first, stay
 }
 
 // keepEntries leaves the last n entries of a stream without groups, in time

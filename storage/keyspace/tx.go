@@ -160,6 +160,7 @@ func (t *Tx) Forget() {
 // NextKey is called between the keys of a command that reads any number of them, and has no StreamGroup open.
 // A writer keeps a copy of each string that it has looked at, and together they may be more than there is memory.
 func (t *Tx) NextKey() {
+	t.budget.opened = nil
 	if t.cached >= MaxValue {
 		t.reuseObjects()
 	}
@@ -264,6 +265,7 @@ func (t *Tx) loadIn(slot int, key []byte) *object {
 			return t.last
 		}
 	} else if o, ok := t.cache[string(t.buf)]; ok {
+		t.budget.open(o)
 		return o
 	}
 	var o *object
@@ -289,6 +291,7 @@ func (t *Tx) loadIn(slot int, key []byte) *object {
 	}
 	t.cached += len(o.stored)
 	t.cache[unsafe.String(unsafe.SliceData(o.row), len(o.row))] = o // nobody changes a row's key
+	t.budget.open(o)
 	return o
 }
 

@@ -18,7 +18,7 @@ func (t *Tx) NextExpiry() (ms int64, ok bool) {
 		}
 		for _, first := range []byte{rowExpiry, rowWake} {
 			prefix := t.roomPrefix(nil, first, slot)
-			t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, _ []byte) bool {
+			t.ascendRows(prefix, storage.EndOf(prefix), func(k, _ []byte) bool {
 				if at := int64(binary.BigEndian.Uint64(k[len(prefix):])); !ok || at < ms {
 					ms, ok = at, true
 				}
@@ -35,7 +35,7 @@ func (t *Tx) FirstExpiries(limit int, fn func(key []byte, ms int64)) {
 	for _, slot := range t.slots() {
 		prefix := t.roomPrefix(nil, rowExpiry, slot)
 		from := binary.BigEndian.AppendUint64(prefix[:len(prefix):len(prefix)], uint64(t.now)+1)
-		t.rows.Ascend(from, storage.EndOf(prefix), func(k, _ []byte) bool {
+		t.ascendRows(from, storage.EndOf(prefix), func(k, _ []byte) bool {
 			if limit--; limit < 0 {
 				return false
 			}
@@ -50,7 +50,7 @@ func (t *Tx) FirstExpiries(limit int, fn func(key []byte, ms int64)) {
 func (t *Tx) due(first byte, slot int, fn func(key, value []byte) bool) {
 	prefix := t.roomPrefix(nil, first, slot)
 	end := binary.BigEndian.AppendUint64(prefix[:len(prefix):len(prefix)], uint64(t.now)+1)
-	t.rows.Ascend(prefix, end, func(k, v []byte) bool { return fn(k[len(prefix)+8:], v) })
+	t.ascendRows(prefix, end, func(k, v []byte) bool { return fn(k[len(prefix)+8:], v) })
 }
 
 // Sweep removes up to limit keys and fields whose time has come, in all
@@ -146,7 +146,7 @@ func (t *Tx) eachIn(slot int, from, to []byte, fn func(key []byte, typ Type) boo
 		end = append(prefix[:len(prefix):len(prefix)], to...)
 	}
 	more = true
-	t.rows.Ascend(append(prefix[:len(prefix):len(prefix)], from...), end, func(k, v []byte) bool {
+	t.ascendRows(append(prefix[:len(prefix):len(prefix)], from...), end, func(k, v []byte) bool {
 		o := object{row: k, head: len(prefix), slot: slot}
 		if err := o.decode(v); err != nil {
 			panic("keyspace: " + err.Error())
@@ -222,7 +222,7 @@ func (t *Tx) peek(slot int, key []byte) object {
 	t.buf = t.roomPrefix(t.buf[:0], rowMeta, slot)
 	o := object{head: len(t.buf), slot: slot}
 	t.buf = append(t.buf, key...)
-	if v, ok := t.rows.Get(t.buf); ok {
+	if v, ok := t.getRow(t.buf); ok {
 		if err := o.decode(v); err != nil {
 			panic("keyspace: " + err.Error())
 		}
@@ -261,9 +261,9 @@ func (t *Tx) randomIn(slot int, r *rand.Rand, accept func(key []byte) bool) (key
 		return tries < 10_000
 	}
 	start := appendPlace(prefix[:len(prefix):len(prefix)], r.Uint64()>>16)
-	t.rows.Ascend(start, storage.EndOf(prefix), visit)
+	t.ascendRows(start, storage.EndOf(prefix), visit)
 	if !ok && tries < 10_000 {
-		t.rows.Ascend(prefix, start, visit)
+		t.ascendRows(prefix, start, visit)
 	}
 	return key, ok
 }

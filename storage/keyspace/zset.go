@@ -105,7 +105,7 @@ func (t *Tx) zadd(o *object, m Scored) (changed bool, err error) {
 		}
 	}
 	t.buf = memberRow(t.buf[:0], o.id, m.Member)
-	old, had := t.rows.Get(t.buf)
+	old, had := t.getRow(t.buf)
 	score := appendScore(make([]byte, 0, 8), m.Score)
 	if had {
 		if bytes.Equal(old, score) {
@@ -276,7 +276,7 @@ func (t *Tx) zrem(o *object, member []byte) bool {
 		return true
 	}
 	t.buf = memberRow(t.buf[:0], o.id, member)
-	old, had := t.rows.Get(t.buf)
+	old, had := t.getRow(t.buf)
 	if !had {
 		return false
 	}
@@ -293,7 +293,7 @@ func (t *Tx) unspillZSet(o *object) {
 	}
 	var body []byte
 	prefix := append(appendID(nil, rowZSet, o.id), '1')
-	t.rows.Ascend(prefix, storage.EndOf(prefix), func(k, _ []byte) bool {
+	t.ascendRows(prefix, storage.EndOf(prefix), func(k, _ []byte) bool {
 		body = append(body, k[len(prefix):scoreHead]...)
 		body = appendItem(body, k[scoreHead:])
 		return shrunk(0, len(body))
@@ -322,7 +322,7 @@ func (t *Tx) zscore(o *object, member []byte) (score float64, ok bool) {
 		return score, ok
 	}
 	t.buf = memberRow(t.buf[:0], o.id, member)
-	v, ok := t.rows.Get(t.buf)
+	v, ok := t.getRow(t.buf)
 	if !ok {
 		return 0, false
 	}
@@ -408,7 +408,7 @@ func (t *Tx) zrows(o *object, from, to []byte, reverse bool, fn func(member []by
 	}
 	visit := func(k, _ []byte) bool { return fn(k[scoreHead:], readScore(k[scoreHead-8:])) }
 	if reverse {
-		t.rows.Descend(start, end, visit)
+		t.descendRows(start, end, visit)
 	} else {
 		t.ascend(start, end, visit)
 	}

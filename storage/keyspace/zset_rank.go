@@ -19,7 +19,7 @@ const (
 )
 
 // Answering tells a writer whether what it is asked from now on is for a reply alone, and
-// no write depends on it.
+// no write depends on it. What it gives then dies with it, as what a reader gives does.
 func (t *Tx) Answering(only bool) { t.answering = only }
 
 func (t *Tx) mayChange() bool { return t.w != nil && !t.answering }

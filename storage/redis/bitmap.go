@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"strings"
 
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -297,6 +298,7 @@ func bitop(c *command.Call, args [][]byte) (command.Reply, error) {
 		if i == 0 {
 			out = widened(v, 0)
 		} else {
+			c.Work(len(out) / storage.RowBytes) // however short v is
 			out = combineBits(op, out, v)
 		}
 	}

@@ -98,6 +98,7 @@ func (w *walk) read() {
 	}
 	w.ended = w.cursor == 0
 	if w.c.Inlined(w.key) {
+		w.c.Work(len(w.members))
 		slices.SortFunc(w.members, func(a, b placed) int { return a.compare(&b) })
 	}
 }

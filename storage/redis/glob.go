@@ -3,8 +3,8 @@ package redis
 // glob says whether s matches a pattern of KEYS and SCAN: ? and * , [a-c],
 // [^a], and \ before a character that stands for itself. It goes back to the
 // last star only, which is enough, and so takes at most len(s) times
-// len(pattern) steps.
-func glob(s, pattern []byte) bool {
+// len(pattern) steps, which it tells.
+func glob(s, pattern []byte) (match bool, steps int) {
 	starP, starS := -1, 0
 	i, p := 0, 0
 	for i < len(s) {
@@ -14,13 +14,14 @@ func glob(s, pattern []byte) bool {
 			continue
 		}
 		if p < len(pattern) {
-			if next, ok := globOne(s[i], pattern, p); ok {
+			next, ok := globOne(s[i], pattern, p)
+			if steps += next - p; ok {
 				i, p = i+1, next
 				continue
 			}
 		}
 		if starP < 0 {
-			return false
+			return false, steps + p
 		}
 		starS++
 		i, p = starS, starP+1
@@ -28,7 +29,7 @@ func glob(s, pattern []byte) bool {
 	for p < len(pattern) && pattern[p] == '*' {
 		p++
 	}
-	return p == len(pattern)
+	return p == len(pattern), steps + p
 }
 
 // globOne compares one character with the pattern at p, which is no star, and

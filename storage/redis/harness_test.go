@@ -1,11 +1,13 @@
 package redis_test
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"strings"
 
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
@@ -61,9 +63,31 @@ func (o *ours) do(args ...string) command.Reply {
 			panic(fmt.Sprintf("tried out, %q changes nothing and gives %q; it gives %q, and the hash is %x after %x", args, show(tried), show(outcome(reply, err)), o.state.Hash, before))
 		}
 	} else {
-		err = run(o.state.Read())
+		rows := &fleeting{Reader: &o.state.Rows}
+		err = run(keyspace.NewReader(rows, o.state.Now))
+		rows.end()
 	}
 	return outcome(reply, err)
+}
+
+// fleeting gives rows that are gone afterwards, as those of a data file may be: no reply must point into them.
+type fleeting struct {
+	storage.Reader
+	lent [][]byte
+}
+
+func (f *fleeting) Ascend(from, to []byte, fn func(key, value []byte) bool) {
+	f.Reader.Ascend(from, to, func(key, value []byte) bool {
+		key, value = bytes.Clone(key), bytes.Clone(value)
+		f.lent = append(f.lent, key, value)
+		return fn(key, value)
+	})
+}
+
+func (f *fleeting) end() {
+	for _, b := range f.lent {
+		clear(b)
+	}
 }
 
 func outcome(reply command.Reply, err error) command.Reply {

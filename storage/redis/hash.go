@@ -147,7 +147,7 @@ func hincrbyfloat(c *command.Call, args [][]byte) (command.Reply, error) {
 	if !ok {
 		return command.Reply{}, command.Errorf("ERR", "hash value is not a float")
 	}
-	sum, err := addLong(n, by)
+	sum, err := addLong(c, n, by)
 	if err != nil {
 		return command.Reply{}, err
 	}

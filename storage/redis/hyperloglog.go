@@ -141,15 +141,20 @@ func (h hll) put(i, value int) {
 
 // raise makes a register at least value. It gives the string, which may be
 // another one, and whether it changed.
-func (h hll) raise(register, value int) (_ hll, changed bool, err error) {
+func (h hll) raise(c *command.Call, register, value int) (_ hll, changed bool, err error) {
 	if h[4] == hllDense {
-		if h.denseAt(register) >= value {
-			return h, false, nil
-		}
-		h.put(register, value)
-		return h, true, nil
+		return h.raiseDense(register, value)
 	}
+	c.Work(len(h) / stepsOfARow)
 	return h.raiseSparse(register, value)
+}
+
+func (h hll) raiseDense(register, value int) (_ hll, changed bool, err error) {
+	if h.denseAt(register) >= value {
+		return h, false, nil
+	}
+	h.put(register, value)
+	return h, true, nil
 }
 
 func (h hll) raiseSparse(register, value int) (_ hll, changed bool, err error) {
@@ -192,7 +197,7 @@ func (h hll) raiseSparse(register, value int) (_ hll, changed bool, err error) {
 		if more := len(split) - r.size; more > 0 && len(h)+more > hllSparseMax {
 			return h.promote(register, value)
 		}
-		h = append(append(append(make(hll, 0, len(h)+4), h[:at]...), split...), h[at+r.size:]...)
+		h = slices.Replace(h, at, at+r.size, split...)
 	}
 	return h.mergeRuns(prev), true, nil
 }
@@ -222,7 +227,7 @@ func (h hll) promote(register, value int) (_ hll, changed bool, err error) {
 	if err := h.raiseTo(&all); err != nil {
 		return h, false, err
 	}
-	return h.denseWith(&all).raise(register, value)
+	return h.denseWith(&all).raiseDense(register, value)
 }
 
 // denseWith gives a dense string with the header of this one, and these registers.
@@ -365,7 +370,7 @@ func pfadd(c *command.Call, args [][]byte) (command.Reply, error) {
 	for _, e := range elements {
 		register, value := hllPlace(e)
 		var more bool
-		if h, more, err = h.raise(register, value); err != nil {
+		if h, more, err = h.raise(c, register, value); err != nil {
 			return command.Reply{}, err
 		}
 		changed = changed || more
@@ -421,6 +426,7 @@ func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 
 func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
+	c.Work(len(all) / stepsOfARow)
 	out, dense := newHLL(), false
 	for i, key := range args[1:] {
 		c.NextKey()
@@ -431,6 +437,7 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 		if h == nil {
 			continue
 		}
+		c.Work(len(h) / stepsOfARow)
 		if err := h.raiseTo(&all); err != nil {
 			return command.Reply{}, err
 		}
@@ -448,7 +455,7 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 		if v == 0 {
 			continue
 		}
-		if out, _, err = out.raise(i, int(v)); err != nil {
+		if out, _, err = out.raise(c, i, int(v)); err != nil {
 			return command.Reply{}, err
 		}
 	}

@@ -244,6 +244,9 @@ type scanOptions struct {
 	names    bool   // without the values of fields
 }
 
+// mostScanned bounds COUNT, which is a hint: all that a step passes is in memory before any of it is matched.
+const mostScanned = 1 << 20
+
 // What there may be besides MATCH and COUNT.
 const (
 	scanType     = 1 << iota // TYPE
@@ -270,7 +273,7 @@ func parseScan(args [][]byte, also int) (o scanOptions, err error) {
 			if n < 1 {
 				return o, command.ErrSyntax
 			}
-			o.count = int(min(n, math.MaxInt32))
+			o.count = int(min(n, mostScanned))
 		case is(name, "MATCH"):
 			o.pattern = v
 			if string(v) == "*" {

@@ -20,7 +20,7 @@ import (
 // large is keys of n elements each, on the table of a node: half of them in the
 // data file.
 type large struct {
-	t     *testing.T
+	t     testing.TB
 	disk  *node
 	table *command.Table
 	n     int
@@ -28,7 +28,7 @@ type large struct {
 	now   int64
 }
 
-func newLarge(t *testing.T, n int) *large {
+func newLarge(t testing.TB, n int) *large {
 	l := &large{t: t, disk: openSized(t, t.TempDir(), 16<<30), table: command.NewTable(redis.Commands()), n: n, now: 1_700_000_000_000}
 	t.Cleanup(func() {
 		if err := l.disk.db.Close(); err != nil {
@@ -221,10 +221,10 @@ func TestWritesCountWhatTheyTake(t *testing.T) {
 			}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			_, done := l.disk.attempt(spec, command.Call{Now: l.now, Index: l.index + 1}, raw, budget)
+			_, lack := l.disk.attempt(spec, command.Call{Now: l.now, Index: l.index + 1}, raw, keyspace.Cost{Memory: budget, Work: unlimited.Work})
 			runtime.ReadMemStats(&after)
 			// What a difference has walked is garbage at once, and a string has 16 MB at most.
-			bounded := c.args[0] == "BITOP" || c.args[0] == "SDIFFSTORE" && done
+			bounded := c.args[0] == "BITOP" || c.args[0] == "SDIFFSTORE" && lack == keyspace.NoLack
 			if took := after.TotalAlloc - before.TotalAlloc; took > steps && !bounded {
 				t.Errorf("%.60q has taken %d KB with a budget of %d", c.args, took>>10, budget>>10)
 			}
@@ -275,5 +275,37 @@ func TestStringsThatWereLookedAtAreNotKept(t *testing.T) {
 		}
 		runtime.KeepAlive(call)
 		batch.Abort()
+	}
+}
+
+// Nor is a read among writes given copies of rows of which it answers nothing. This test has the process to itself.
+func TestReadsInTheLogDoNotCopyWhatTheyPass(t *testing.T) {
+	const elements, each = 400, 10_000
+	l := newLarge(t, elements)
+	for i, long := range numbers(strings.Repeat("v", each), elements) {
+		l.do("HSET", "hash", strconv.Itoa(i), long)
+		l.do("SADD", "set", long)
+	}
+	l.disk.checkpoint(t)
+	for _, line := range []string{"HSCAN hash 0 COUNT 1000 MATCH no", "HRANDFIELD hash 390", "SSCAN set 0 COUNT 1000 MATCH no", "SINTERCARD 2 set set"} {
+		raw := command.New(strings.Fields(line)...)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		l.disk.attempt(l.table.Find(raw[0]), command.Call{Now: l.now, Index: l.index + 1}, raw, unlimited)
+		runtime.ReadMemStats(&after)
+		if took := after.TotalAlloc - before.TotalAlloc; took > elements*each/2 {
+			t.Errorf("%s has taken %d KB", line, took>>10)
+		}
+	}
+}
+
+func TestAStepOfAScanIsBoundedWhateverItsCount(t *testing.T) {
+	t.Parallel()
+	l := newLarge(t, 1<<20+100)
+	l.do(append([]string{"SADD", "k"}, numbers("", l.n)...)...)
+	first, _ := l.do("SSCAN", "k", "0", "COUNT", "1000000000")
+	second, _ := l.do("SSCAN", "k", first.Elems[0].Text(), "COUNT", "1000000000")
+	if a, b := first.Elems[1].Len(), second.Elems[1].Len(); a != 1<<20 || b != 100 {
+		t.Errorf("two steps give %d and %d", a, b)
 	}
 }

@@ -146,13 +146,19 @@ func formatLong(f *big.Float) []byte {
 }
 
 // addLong is what INCRBYFLOAT and HINCRBYFLOAT do.
-func addLong(a, b *big.Float) ([]byte, error) {
+func addLong(c *command.Call, a, b *big.Float) ([]byte, error) {
 	if a.IsInf() || b.IsInf() {
 		return nil, errNaN
 	}
 	sum := new(big.Float).SetPrec(64).Add(a, b)
 	if sum.MantExp(nil) > 16384 {
 		return nil, errNaN
+	}
+	// All digits are worked out, and those behind the point in quadratic time.
+	if exp := sum.MantExp(nil); exp < 0 {
+		c.Work(exp * exp >> 13)
+	} else {
+		c.Work(exp >> 4)
 	}
 	return formatLong(sum), nil
 }

@@ -104,6 +104,7 @@ func lookUp(c *command.Call, pattern, element []byte) (value []byte, ok bool) {
 
 // find is lookUp, until it has found too much.
 func (s *sorting) find(c *command.Call, pattern, element []byte) (value []byte, ok bool, err error) {
+	c.Work(1 + len(pattern)/stepsOfARow)
 	value, ok = lookUp(c, pattern, element)
 	if s.found += len(value); s.found > maxAgainBytes {
 		err = errLookedUp

@@ -309,7 +309,7 @@ func incrbyfloat(c *command.Call, args [][]byte) (command.Reply, error) {
 	if !ok || !ok2 {
 		return command.Reply{}, command.ErrNotFloat
 	}
-	sum, err := addLong(n, by)
+	sum, err := addLong(c, n, by)
 	if err != nil {
 		return command.Reply{}, err
 	}

@@ -25,7 +25,7 @@ func openNode(t *testing.T, dir string) *node {
 	return openSized(t, dir, 64<<20)
 }
 
-func openSized(t *testing.T, dir string, size int64) *node {
+func openSized(t testing.TB, dir string, size int64) *node {
 	t.Helper()
 	db, err := storage.Open(dir, storage.Options{
 		MapSize: size, GarbageBudget: 50, Logger: slog.New(slog.DiscardHandler),
@@ -38,7 +38,7 @@ func openSized(t *testing.T, dir string, size int64) *node {
 }
 
 // run does what the state machine does for a write, and a node for a read.
-func (n *node) run(t *testing.T, spec *command.Spec, call command.Call, args [][]byte) (reply command.Reply) {
+func (n *node) run(t testing.TB, spec *command.Spec, call command.Call, args [][]byte) (reply command.Reply) {
 	t.Helper()
 	var err error
 	if spec.Is(command.Write) {
@@ -66,16 +66,20 @@ func (n *node) run(t *testing.T, spec *command.Spec, call command.Call, args [][
 	return reply
 }
 
-// attempt runs a write with a budget and takes it back, whether it was done or not.
-func (n *node) attempt(spec *command.Spec, call command.Call, args [][]byte, budget int64) (spent int64, done bool) {
+// unlimited is a budget for anything.
+var unlimited = keyspace.Cost{Memory: math.MaxInt64, Work: math.MaxInt64}
+
+// attempt runs a command with a budget and takes it back, whether it was done or not.
+func (n *node) attempt(spec *command.Spec, call command.Call, args [][]byte, budget keyspace.Cost) (spent keyspace.Cost, lack keyspace.Lack) {
 	hash := n.db.State().Hash
 	batch := n.db.Begin()
 	defer batch.Abort()
 	call.Tx = keyspace.NewWriter(batch, call.Now, call.Index, &hash)
+	call.Answering(!spec.Is(command.Write))
 	return call.Afford(budget, func() { _, _ = spec.Run(&call, args) })
 }
 
-func (n *node) checkpoint(t *testing.T) {
+func (n *node) checkpoint(t testing.TB) {
 	t.Helper()
 	c, err := n.db.Freeze()
 	if err != nil {
@@ -89,7 +93,7 @@ func (n *node) checkpoint(t *testing.T) {
 }
 
 // A node that writes checkpoints, collects garbage and starts anew answers as a table in memory does, and has the
-// same hash. Each write was ended for its budget before, anywhere.
+// same hash. Each command was ended for its budget before, anywhere.
 func TestOnTheTableOfANode(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
@@ -109,11 +113,12 @@ func TestOnTheTableOfANode(t *testing.T) {
 			call := func() command.Call {
 				return command.Call{Now: memory.state.Now, Index: memory.state.Index, Rand: rand.New(rand.NewPCG(seed, uint64(i)))}
 			}
-			if spec.Is(command.Write) {
-				if spent, _ := disk.attempt(spec, call(), raw, math.MaxInt64); spent > 1 {
-					if _, done := disk.attempt(spec, call(), raw, 1+m.R.Int64N(spent-1)); done {
-						t.Fatalf("seed %d, command %d: %q takes %d bytes, and less the second time", seed, i, args, spent)
-					}
+			spent, _ := disk.attempt(spec, call(), raw, unlimited)
+			for _, less := range []keyspace.Cost{
+				{Memory: m.R.Int64N(spent.Memory + 1), Work: spent.Work}, {Memory: spent.Memory, Work: m.R.Int64N(spent.Work + 1)},
+			} {
+				if _, lack := disk.attempt(spec, call(), raw, less); spec.Is(command.Write) && (lack == keyspace.NoLack) != (less == spent) {
+					t.Fatalf("seed %d, command %d: %q takes %+v, and has lack %d with %+v", seed, i, args, spent, lack, less)
 				}
 			}
 			if got := show(disk.run(t, spec, call(), raw).Unpacked()); got != want {

@@ -49,6 +49,9 @@ type entry struct {
 	// answers says which calls of a write answer with data, and answered how many bytes they have of late.
 	answers  answerForm
 	answered atomic.Int64
+	// laborious commands take as long as their keys are large; worked is how much work they have been of late.
+	laborious bool
+	worked    atomic.Int64
 
 	calls callStats
 }
@@ -116,6 +119,9 @@ func newStoreEntry(spec *command.Spec) *entry {
 		answers:  answerFormOf(spec.Name),
 	}
 	e.answered.Store(firstOfCommand)
+	if e.laborious = laborious(spec); e.laborious && spec.Is(command.Write) {
+		e.worked.Store(fullTurn)
+	}
 	return e
 }
 

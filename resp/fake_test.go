@@ -44,6 +44,7 @@ type fakeStore struct {
 	follower    bool                          // it must ask a leader whether it is current
 	asked       atomic.Int64                  // how often it has
 	refuse      func(args command.Args) error // of a request whose first command it is
+	work        func(args command.Args) int64 // that a command is said to have been
 	disk        func(first command.Args)      // what is submitted waits for it; its first command
 	last        chan struct{}                 // closed when what was submitted last is carried out
 }
@@ -171,6 +172,9 @@ func (f *fakeStore) propose(reqs []command.Request) []command.Result {
 		for k, args := range req.Commands {
 			for len(selects) > 0 && selects[0].Before == k {
 				db, selects = selects[0].DB, selects[1:]
+			}
+			if f.work != nil {
+				results[i].Work += f.work(args)
 			}
 			tx.Select(f.table.Find(args[0]).Database(db))
 			results[i].Replies = append(results[i].Replies, f.apply(tx, op, args))

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"slices"
+	"sync/atomic"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -75,7 +76,7 @@ func (r *run) forecast(items []item) (bytes int) {
 	return bytes
 }
 
-// learn is told of writes that have their replies. It believes in longer ones at once, and in shorter ones step by step.
+// learn is told of writes that have their replies.
 func (r *run) learn(items []item) {
 	sum, n := 0, 0
 	eachAnswering(items, func(it *item) {
@@ -86,22 +87,32 @@ func (r *run) learn(items []item) {
 	if n == 0 {
 		return
 	}
-	next := func(before int) int {
-		if bytes := max(sum/n, before/4); bytes > slightReply {
-			return bytes
-		}
-		return 0
+	latest := trend{mean: sum / n, slight: slightReply}
+	r.answered = latest.after(r.answered)
+	eachAnswering(items, func(it *item) { latest.share(&it.entry.answered) })
+}
+
+// trend is what some commands have come to. A forecast believes in more at once, and in less step by step.
+type trend struct {
+	mean   int
+	slight int           // up to which it counts as nothing
+	last   *atomic.Int64 // that has had its step
+}
+
+// after gives the forecast that follows another one.
+func (t *trend) after(before int) int {
+	if next := max(t.mean, before/4); next > t.slight {
+		return next
 	}
-	r.answered = next(r.answered)
-	var last *entry
-	eachAnswering(items, func(it *item) {
-		if e := it.entry; e != last {
-			if before := int(e.answered.Load()); next(before) != before { // all connections share it
-				e.answered.Store(int64(next(before)))
-			}
-			last = e
-		}
-	})
+	return 0
+}
+
+// share changes the forecast that all connections have of a command, once for those in a row.
+func (t *trend) share(forecast *atomic.Int64) {
+	if before := int(forecast.Load()); forecast != t.last && t.after(before) != before {
+		forecast.Store(int64(t.after(before)))
+	}
+	t.last = forecast
 }
 
 // affordable says how many items, from the first on, are expected to answer no more than one long

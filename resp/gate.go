@@ -26,7 +26,8 @@ const (
 )
 
 // gate bounds the bytes of long commands, from when they begin to come in until they are answered. A
-// transaction is one command to it (passage.go). Another one bounds replies (exit.go). Any goroutine may call it.
+// transaction is one command to it (passage.go). Others bound replies (exit.go) and work (laborious.go).
+// Any goroutine may call it.
 //
 // Those who wait get the same share of bytes each, so that a command of 100 KB does not stand behind a hundred of
 // 10 MB: they are let in in the order in which they would be through if all were read side by side (fair

@@ -155,20 +155,26 @@ func (s *session) transactionRides() bool {
 
 // inParts carries out writes, and the reads among them, in as few steps as they allow.
 func (r *run) inParts(items []item) {
+	tried := false // a laborious command was among them
 	for rest, mixed := items, r.reads; len(rest) > 0; {
-		n, write := r.affordable(rest), true
+		n, write := r.affordable(rest[:r.oneTurn(rest, tried)]), true
 		if mixed {
 			n, write = r.nextPart(rest[:n])
 		}
-		if write {
-			r.s.awaitRoomFor(rest[:n])
-			r.propose(rest[:n], nil)
-		} else {
+		part := rest[:n]
+		if !write {
 			r.s.keepPace(0)
-			r.read(rest[:n])
+			r.read(part)
+		} else if !r.inTurn(part, func() {
+			r.s.awaitRoomFor(part)
+			r.propose(part, nil)
+		}) {
+			part = rest // each further one would wait as long
+			answerAll(part, command.Fail(command.ErrBusy))
 		}
-		r.emit(rest[:n])
-		rest = rest[n:]
+		eachLaborious(part, func(*item) { tried = true })
+		r.emit(part)
+		rest = rest[len(part):]
 	}
 	r.items = items[:0]
 }

@@ -39,6 +39,7 @@ type run struct {
 	long    bool          // the next takes long
 
 	answered int // bytes that a write has answered with data, of late
+	worked   int // work that a laborious command has been, of late
 
 	// What readShort and View tell each other, kept so that a read needs no
 	// memory for it.
@@ -54,6 +55,7 @@ type item struct {
 	args  [][]byte
 	reply command.Reply
 	took  time.Duration
+	work  int64        // of its request in the log
 	tx    *transaction // of an EXEC that goes with writes
 
 	tracked bool // what it reads is remembered
@@ -248,7 +250,7 @@ func (r *run) take(items []item, results []command.Result) {
 			r.s.server.stats.looked(res.Looked)
 			took = res.Took / time.Duration(max(1, len(res.Replies)))
 		}
-		if it.tx != nil {
+		if it.work = res.Work; it.tx != nil {
 			it.reply, it.took = r.s.execReply(it.tx, it.tx.take(res)), res.Took
 			continue
 		}
@@ -256,6 +258,7 @@ func (r *run) take(items []item, results []command.Result) {
 		it.reply, res.Replies = nextReply(res, it.writes())
 	}
 	r.learn(items)
+	r.learnLabour(items)
 }
 
 // nextReply gives the first of the replies that a request still has, and the others.
@@ -385,7 +388,7 @@ func (s *session) noteWait(began time.Duration, err error) {
 	if err == nil || s.server.stopwatch()-began <= s.server.config.RequestTimeout/2 {
 		return
 	}
-	if code := storeError(err, command.ErrUnknownOutcome).Code; code != "BUSY" && code != "OOM" { // a leader says that
+	if code := storeError(err, command.ErrUnknownOutcome).Code; code != "BUSY" && code != "OOM" && code != "TOOSLOW" { // a leader says that
 		s.leaderless = true
 	}
 }

@@ -34,6 +34,7 @@ type Server struct {
 	turnstile turnstile
 	gate      *gate
 	exit      *gate // of replies
+	labour    *gate // of work for the state machine
 	rates     rates
 	memory    memoryPeak
 	paused    pause
@@ -111,6 +112,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
 	s.batches.limit, s.turnstile = &s.live.clientMemory, newTurnstile()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
+	s.labour = newGate(labourWidth, 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.memory.atStart = readMemory().heap

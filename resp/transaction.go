@@ -289,10 +289,10 @@ func (s *session) execStore(tx *transaction) error {
 		}
 		write = write || it.writes()
 	}
-	s.awaitRoomFor(tx.queue)
 	if write {
 		return s.execWrites(tx)
 	}
+	s.awaitRoomFor(tx.queue)
 	return s.execReads(tx)
 }
 
@@ -347,13 +347,18 @@ func (s *session) execWrites(tx *transaction) error {
 	if tx.compose(); len(tx.sent) == 0 {
 		return nil
 	}
-	s.remember(tx.queue)
-	began := time.Now()
-	results := s.propose([]command.Request{tx.request})
-	took, res := time.Since(began), results[0]
-	s.server.noteCommit(took)
-	s.waited += took - res.Took
-	s.noteOwn(results)
+	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{Err: command.ErrBusy}
+	s.run.inTurn(exec, func() {
+		s.awaitRoomFor(tx.queue)
+		s.remember(tx.queue)
+		sent := time.Now()
+		results := s.propose([]command.Request{tx.request})
+		s.server.noteCommit(time.Since(sent))
+		s.noteOwn(results)
+		res, exec[0].work = results[0], results[0].Work
+		s.run.learnLabour(exec)
+	})
+	s.waited += time.Since(began) - res.Took
 	if err := tx.take(res); err != nil {
 		return err
 	}

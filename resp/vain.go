@@ -70,6 +70,7 @@ func (r *run) inVain(items []item, caughtUp error) (answered bool) {
 	}
 	r.s.server.stats.Vain.Add(int64(tried))
 	r.learn(items)
+	r.learnLabour(items)
 	return true
 }
 

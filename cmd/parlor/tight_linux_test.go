@@ -25,7 +25,7 @@ import (
 	"github.com/parlorchat/parlor/node/folder"
 )
 
-// tightLoad is one that would take gigabytes if nothing held it back.
+// tightLoad is one that would take gigabytes, or hours, if nothing held it back.
 type tightLoad struct {
 	name     string
 	clients  int
@@ -80,6 +80,7 @@ func tightLoads() []tightLoad {
 	}
 	const gigabit = 125_000_000
 	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
+	search := always("LREM", "source", "1", "absent")
 	union := func(client, _ int) []string { return []string{"ZUNIONSTORE", fmt.Sprint("to", client), "1", "source"} }
 	set := func(keys int, value string) func(client, i int) []string {
 		return func(client, i int) []string { return []string{"SET", strconv.Itoa((client*7919 + i) % keys), value} }
@@ -106,6 +107,17 @@ func tightLoads() []tightLoad {
 		{name: "unions of 2000 members", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union},
 		{name: "unions beside a follower that is away", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union, follower: away},
 		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
+		{name: "searches from a crowd", clients: 200, pipeline: 1, before: elements("RPUSH", 100), command: search},
+		{name: "searches in a pipeline", clients: 1, pipeline: 500, before: elements("RPUSH", 500), command: search},
+		{name: "searches in a transaction", clients: 1, pipeline: 60_002, before: elements("RPUSH", 500), command: transaction(60_000, search)},
+		{name: "transactions that sort more than there is memory", clients: 1, pipeline: 4, inTable: true, before: func(t *testing.T, c *rawClient) {
+			for range 1200 {
+				c.send("RPUSH", "source", mb)
+				c.flush(t, 1)
+			}
+		}, command: transaction(2, func(_, i int) []string {
+			return [][]string{{"INCR", "n"}, {"SORT_RO", "source", "ALPHA", "LIMIT", "0", "1"}}[i]
+		})},
 		{name: "transactions that copy sorted sets", clients: 1, pipeline: 102, before: elements("ZADD", 200), command: transaction(100, copying)},
 		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 102, before: value(15 << 20), command: transaction(100, copying), follower: away},
 		{name: "transactions that copy as much as they may", clients: 4, pipeline: 20, before: value(15 << 20), command: transaction(18, copying), follower: away},
@@ -332,6 +344,9 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 			l.follower(p, lasts)
 		}
 	})
+	if l.killAt == 0 {
+		all.Go(func() { writeBeside(ctx, t, leader) })
+	}
 	line := rate.NewLimiter(rate.Limit(l.line), 1<<20)
 	for client := range l.clients {
 		all.Go(func() {
@@ -362,6 +377,24 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 		t.Error("no command was carried out")
 	}
 	return good.Load(), bad.Load()
+}
+
+// writeBeside tells how a load is for somebody else, who writes a little until ctx ends.
+func writeBeside(ctx context.Context, t *testing.T, at *member) {
+	c := dialRaw(t, at.resp)
+	defer c.close()
+	var took []time.Duration
+	failed := 0
+	for pace := time.Tick(20 * time.Millisecond); len(took) == 0 || ctx.Err() == nil; <-pace {
+		began := time.Now()
+		c.send("INCR", "beside")
+		if c.flush(t, 1)[0][0] == '-' {
+			failed++
+		}
+		took = append(took, time.Since(began).Round(time.Millisecond))
+	}
+	slices.Sort(took)
+	t.Logf("%d writes beside it, %d failed; median %v, longest %v", len(took), failed, took[len(took)/2], took[len(took)-1])
 }
 
 // Anybody may ask either port for much, and read none of it.

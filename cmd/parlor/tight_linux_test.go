@@ -132,6 +132,16 @@ func tightLoads() []tightLoad {
 		}, command: func(_, i int) []string {
 			return [][]string{{"HLEN", "source"}, {"COPY", "source", "to"}, {"SET", "k", "v"}}[i%3]
 		}},
+		{name: "ranges of more than there is memory", clients: 1, pipeline: 7, inTable: true, before: func(t *testing.T, c *rawClient) {
+			for i := range 80_000 {
+				if c.send("ZADD", "source", strconv.Itoa(i), strconv.Itoa(i)+mb[:15_000]); i%50 == 49 {
+					c.flush(t, 50)
+				}
+			}
+		}, command: func(_, i int) []string {
+			return strings.Fields([]string{"ZREMRANGEBYRANK source 10 -1", "ZRANGE source 10 -1", "ZRANGE source 0 -1 WITHSCORES",
+				"MULTI", "INCR n", "ZSCAN source 0 COUNT 100000", "EXEC"}[i%7])
+		}},
 		{name: "a copy of two million fields, and a kill", clients: 1, pipeline: 1, before: elements("HSET", 2000), command: always("COPY", "source", "to", "REPLACE"), killAt: 60 << 20},
 		{name: "transactions that move 270 MB side by side, and a kill", clients: 3, pipeline: 20, killAt: 260 << 20, command: transaction(18, func(client, i int) []string {
 			return []string{"RENAME", strconv.Itoa(client*18 + i), fmt.Sprint("to", client*18+i)}

@@ -91,8 +91,14 @@ type List struct {
 	size  int
 }
 
+const (
+	// listedSize is about the memory of an element besides its bytes: a List of short ones takes far more than is sent.
+	listedSize = 64
+	mostListed = keyspace.MaxReply / listedSize
+)
+
 // NewList gives an empty List with room for so many elements.
-func NewList(elements int) List { return List{elems: make([]Reply, 0, elements)} }
+func NewList(elements int) List { return List{elems: make([]Reply, 0, min(elements, mostListed))} }
 
 // Add adds elements, and says whether there may be more.
 func (l *List) Add(elems ...Reply) (more bool) {
@@ -100,7 +106,7 @@ func (l *List) Add(elems ...Reply) (more bool) {
 		return false
 	}
 	for i := range elems {
-		l.size += elems[i].Size()
+		l.size += elems[i].sizeBy(listedSize)
 	}
 	l.elems = append(l.elems, elems...)
 	return l.size <= keyspace.MaxReply
@@ -130,10 +136,12 @@ func (l *List) reply(kind Kind, err error) (Reply, error) {
 const elementSize = 32
 
 // Size is roughly how many bytes a reply takes.
-func (r *Reply) Size() int {
-	n := elementSize + len(r.Str)
+func (r *Reply) Size() int { return r.sizeBy(elementSize) }
+
+func (r *Reply) sizeBy(element int) int {
+	n := element + len(r.Str)
 	for i := range r.Elems {
-		n += r.Elems[i].Size()
+		n += r.Elems[i].sizeBy(element)
 	}
 	return n
 }

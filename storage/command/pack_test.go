@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"runtime"
 	"testing"
+	"unsafe"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -22,6 +23,12 @@ func TestWhatIsCollectedHasABound(t *testing.T) {
 	}
 	if _, err := p.Map(ErrWrongType); err != ErrWrongType {
 		t.Errorf("what went wrong before is %v", err)
+	}
+
+	var numbers List
+	numbers.Add(Array(make([]Reply, 1000)...))
+	if takes := 1000 * int(unsafe.Sizeof(Reply{})); numbers.size < takes*7/8 {
+		t.Errorf("elements that take %d bytes count as %d", takes, numbers.size)
 	}
 
 	half := Reply{Kind: KindBulk, Str: make([]byte, keyspace.MaxReply/2)}

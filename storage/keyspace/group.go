@@ -91,7 +91,7 @@ func (g *StreamGroup) pendingOfPrefix(b, consumer []byte) []byte {
 func (t *Tx) XGroup(key, group []byte) (*StreamGroup, error) {
 	var o *object
 	var err error
-	if t.mayChange() {
+	if t.MayChange() {
 		if o, err = t.write(key, Stream); err == nil && o.typ == None {
 			o = nil
 		}

@@ -446,42 +446,36 @@ func (t *Tx) ZEachRank(key []byte, start, n int64, reverse bool, fn func(member 
 		return err
 	}
 	n = min(n, o.count-start)
-	if place, ok := t.placeAt(o, start, n, reverse); ok {
-		visit := func(m []byte, s float64) bool {
-			n--
-			return fn(m, s) && n > 0
-		}
-		if reverse {
-			return t.zwalk(key, nil, append(place, 0), true, visit)
-		}
-		return t.zwalk(key, place, nil, false, visit)
-	}
-	if o.apart && start > o.count-start-n { // nearer to the other end
-		all := make([]Scored, 0, n)
-		skip := o.count - start - n
-		err := t.zwalk(key, nil, nil, !reverse, func(m []byte, s float64) bool {
-			if skip > 0 {
-				skip--
-				return true
-			}
-			all = append(all, Scored{m, s})
-			return int64(len(all)) < n
-		})
-		for i := len(all) - 1; i >= 0; i-- {
-			if !fn(all[i].Member, all[i].Score) {
-				break
-			}
-		}
-		return err
-	}
-	return t.zwalk(key, nil, nil, reverse, func(m []byte, s float64) bool {
+	visit := func(m []byte, s float64) bool {
 		if start > 0 {
 			start--
 			return true
 		}
 		n--
 		return fn(m, s) && n > 0
+	}
+	place, ok := t.placeAt(o, start, n, reverse)
+	if behind := o.count - 1 - start; !ok && o.apart && behind < start {
+		place, ok = t.placeBehind(o, behind, !reverse), true
+	}
+	if !ok {
+		return t.zwalk(key, nil, nil, reverse, visit)
+	}
+	if start = 0; reverse {
+		return t.zwalk(key, nil, append(place, 0), true, visit)
+	}
+	return t.zwalk(key, place, nil, false, visit)
+}
+
+// placeBehind passes so many members of a large set, and gives the place of the next.
+func (t *Tx) placeBehind(o *object, members int64, reverse bool) (place []byte) {
+	t.zrows(o, nil, nil, reverse, func(m []byte, score float64) bool {
+		if members--; members < 0 {
+			place = Scored{m, score}.place()
+		}
+		return members >= 0
 	})
+	return place
 }
 
 // ZRank says how many members come before a member, or after it if reverse. It

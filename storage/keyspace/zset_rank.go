@@ -22,7 +22,8 @@ const (
 // no write depends on it. What it gives then dies with it, as what a reader gives does.
 func (t *Tx) Answering(only bool) { t.answering = only }
 
-func (t *Tx) mayChange() bool { return t.w != nil && !t.answering }
+// MayChange says whether what is asked may be for a write.
+func (t *Tx) MayChange() bool { return t.w != nil && !t.answering }
 
 // countBefore, keyAt and tellPassed turn to a Reader that may be a storage.Counter.
 func countBefore(rows storage.Reader, prefix, key []byte) (n int64, ok bool) {
@@ -47,7 +48,7 @@ func tellPassed(rows storage.Reader, prefix []byte, some, all int64) {
 
 // counts says whether the table is asked for the ranks of a set, and for which rows.
 func (t *Tx) counts(o *object) (prefix []byte, ok bool) {
-	if t.mayChange() || !o.apart || o.count < manyMembers {
+	if t.MayChange() || !o.apart || o.count < manyMembers {
 		return nil, false
 	}
 	return append(appendID(nil, rowZSet, o.id), '1'), true

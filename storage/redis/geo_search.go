@@ -237,9 +237,12 @@ func (s *geoSearch) find(c *command.Call, key []byte) (out []geoFound, err error
 			if d, ok := s.holds(p); ok {
 				c.Hold(2, len(m)) // with its place, and again as it is stored
 				out = append(out, geoFound{keyspace.Scored{Member: m, Score: score}, p, d})
-				if s.store == nil && !size.add(m) {
+				if s.store == nil && !size.add(c, len(m)) {
 					return false
 				}
+			}
+			if s.count > 0 && int64(len(out)/4) > max(s.count, fewMembers) { // the nearest ten of millions
+				out, size = s.best(out), gathered{}
 			}
 			return !s.any || int64(len(out)) < s.count
 		})
@@ -250,6 +253,11 @@ func (s *geoSearch) find(c *command.Call, key []byte) (out []geoFound, err error
 			break
 		}
 	}
+	return s.best(out), nil
+}
+
+// best brings members in order, and cuts off what is beyond the count.
+func (s *geoSearch) best(out []geoFound) []geoFound {
 	order := s.order
 	if order == 0 && s.count > 0 && !s.any {
 		order = 1
@@ -260,7 +268,7 @@ func (s *geoSearch) find(c *command.Call, key []byte) (out []geoFound, err error
 	if s.count > 0 {
 		out = out[:min(s.count, int64(len(out)))]
 	}
-	return out, nil
+	return out
 }
 
 func (s *geoSearch) reply(found []geoFound) (command.Reply, error) {

@@ -82,3 +82,19 @@ func TestDistancesAreStored(t *testing.T) {
 		}
 	}
 }
+
+// Of many places in the area only the best so far are kept.
+func TestTheNearestAreTheFirstOfAll(t *testing.T) {
+	o := newOurs()
+	for i := range 5000 {
+		o.do("GEOADD", "k", fmt.Sprint(i*7919%61), fmt.Sprint(i%31), fmt.Sprint(i)) // several at each place
+	}
+	for _, order := range []string{"ASC", "DESC"} {
+		search := []string{"GEOSEARCH", "k", "FROMLONLAT", "30", "15", "BYRADIUS", "9000", "km", order}
+		all := o.do(search...)
+		all.Elems = all.Elems[:50]
+		if got, want := show(o.do(append(search, "COUNT", "50")...)), show(all); got != want {
+			t.Errorf("%s: %s, want %s", order, got, want)
+		}
+	}
+}

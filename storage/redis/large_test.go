@@ -160,6 +160,7 @@ func (l *large) cases() []largeCase {
 		{"stream", 1, []string{"DEL", "k"}}, {"stream", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}}, {"stream", int64(n), []string{"XTRIM", "k", "MAXLEN", "0"}}, {"stream", 0, []string{"XADD", "k", "MAXLEN", "10", "*", "f", "v"}},
 		{"group", 1, []string{"XGROUP", "DESTROY", "k", "g"}}, {"group", int64(n), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group", int64(n - 10), []string{"XTRIM", "k", "MAXLEN", "10"}},
 		{"set", 0, []string{"SPOP", "k", strconv.Itoa(n / 4)}}, {"zset", int64(n / 10), []string{"ZREMRANGEBYRANK", "k", "1", strconv.Itoa(n / 10)}}, {"zset", int64(n), []string{"GEOSEARCHSTORE", "to", "k", "FROMLONLAT", "0", "0", "BYRADIUS", "30000", "km"}},
+		{"zset", int64(n - 10), []string{"ZREMRANGEBYRANK", "k", "10", "-1"}}, {"zset", int64(n - 10), []string{"ZRANGESTORE", "to", "k", "10", "-1"}},
 		{"stream", int64(n - n/2), []string{"XTRIM", "k", "MAXLEN", half}},
 		{"group of two", int64(n - 100), []string{"XGROUP", "DELCONSUMER", "k", "g", "c"}}, {"group of two", 100, []string{"XGROUP", "DELCONSUMER", "k", "g", "other"}},
 	}
@@ -233,19 +234,6 @@ func TestWritesCountWhatTheyTake(t *testing.T) {
 	}
 }
 
-func TestMillionsAreNotSortedForAReply(t *testing.T) {
-	t.Parallel()
-	l := newLarge(t, 1<<21+1)
-	l.do(append([]string{"RPUSH", "k"}, make([]string, l.n)...)...)
-	raw := command.New("SORT_RO", "k", "LIMIT", "0", "1")
-	if r := l.disk.run(t, l.table.Find(raw[0]), command.Call{Now: l.now}, raw); !strings.Contains(r.Text(), "are not sorted for a reply") {
-		t.Errorf("the answer is %s", show(r))
-	}
-	if r, _ := l.do("SORT_RO", "k", "BY", "nosort", "LIMIT", "0", "1"); r.Len() != 1 {
-		t.Errorf("the first one as it is kept: %s", show(r))
-	}
-}
-
 // A writer is given copies of what is in the data file. This test has the process to itself.
 func TestStringsThatWereLookedAtAreNotKept(t *testing.T) {
 	const keys, each = 40, 1 << 20
@@ -299,13 +287,23 @@ func TestReadsInTheLogDoNotCopyWhatTheyPass(t *testing.T) {
 	}
 }
 
-func TestAStepOfAScanIsBoundedWhateverItsCount(t *testing.T) {
+// Short elements take far more memory than their bytes say.
+func TestMillionsAreNotGatheredForAReply(t *testing.T) {
 	t.Parallel()
-	l := newLarge(t, 1<<20+100)
+	l := newLarge(t, 1<<21+1)
 	l.do(append([]string{"SADD", "k"}, numbers("", l.n)...)...)
-	first, _ := l.do("SSCAN", "k", "0", "COUNT", "1000000000")
-	second, _ := l.do("SSCAN", "k", first.Elems[0].Text(), "COUNT", "1000000000")
-	if a, b := first.Elems[1].Len(), second.Elems[1].Len(); a != 1<<20 || b != 100 {
-		t.Errorf("two steps give %d and %d", a, b)
+	for line, want := range map[string]string{
+		"SORT_RO k LIMIT 0 1": "are not sorted for a reply", "ZUNION 1 k": "ask for less", "SRANDMEMBER k 3000000": "ask for less",
+	} {
+		raw := command.New(strings.Fields(line)...)
+		if r := l.disk.run(t, l.table.Find(raw[0]), command.Call{Now: l.now}, raw); !strings.Contains(r.Text(), want) {
+			t.Errorf("%s is answered %.60q", line, r.Text())
+		}
+	}
+	if r, _ := l.do("SORT_RO", "k", "BY", "nosort", "LIMIT", "0", "1"); r.Len() != 1 {
+		t.Errorf("the first one as it is kept: %s", show(r))
+	}
+	if r, _ := l.do("SSCAN", "k", "0", "COUNT", "1000000000"); r.Elems[0].Text() == "0" || r.Elems[1].Len() != 1<<20 {
+		t.Errorf("a step of a scan gives %d, and cursor %s", r.Elems[1].Len(), r.Elems[0].Text())
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // Errors that several commands answer. The texts are those of Redis.
@@ -200,26 +199,6 @@ func parseCursor(b []byte) (uint64, error) {
 		return 0, errCursor
 	}
 	return n, nil
-}
-
-// gathered counts what is gathered for a reply before that is made.
-type gathered int
-
-// add counts an element, and says whether there may be more.
-func (g *gathered) add(element []byte) (more bool) {
-	*g += gathered(len(element)) + gatheredCost
-	return *g <= keyspace.MaxReply
-}
-
-// gatheredCost is what an element counts for besides its bytes.
-const gatheredCost = 16
-
-// check gives err, or that it is too much.
-func (g *gathered) check(err error) error {
-	if err == nil && *g > keyspace.MaxReply {
-		return command.ErrReplyTooLarge
-	}
-	return err
 }
 
 // random gives the Call's randomness. A read that was given none takes it from

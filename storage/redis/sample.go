@@ -21,6 +21,9 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	if n < 0 {
 		return sampleAgain(c, -n, s)
 	}
+	if min(n, size) > mostGathered && !c.MayChange() {
+		return nil, command.ErrReplyTooLarge
+	}
 	if n*3 < size && n <= size {
 		return sampleSome(c, n, s)
 	}
@@ -29,7 +32,7 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	err := s.all(func(a, b []byte) bool {
 		c.Hold(2, len(a)+len(b))
 		items = append(items, item{a, b})
-		return found.add(a) && found.add(b)
+		return found.add(c, len(a)+len(b))
 	})
 	if err = found.check(err); err != nil {
 		return nil, err
@@ -75,7 +78,7 @@ func sampleSome(c *command.Call, n int64, s sampler) ([]item, error) {
 			c.Hold(0, 2*len(a)+len(b))
 			seen[string(a)] = struct{}{}
 			items = append(items, item{a, b})
-			if !found.add(a) || !found.add(b) {
+			if !found.add(c, len(a)+len(b)) {
 				return nil, command.ErrReplyTooLarge
 			}
 		}
@@ -86,15 +89,16 @@ func sampleSome(c *command.Call, n int64, s sampler) ([]item, error) {
 // pairsOrFirsts answers items with or without what belongs to them, or the error
 // that came of choosing them.
 func pairsOrFirsts(items []item, pairs bool, err error) (command.Reply, error) {
+	if !pairs {
+		out := command.NewPack(int64(len(items)))
+		for _, it := range items {
+			out.Bulk(it.a)
+		}
+		return out.Array(err)
+	}
 	out := command.NewList(2 * len(items))
 	for _, it := range items {
-		out.Add(command.Bulk(it.a))
-		if pairs {
-			out.Add(command.Bulk(it.b))
-		}
+		out.Add(command.Bulk(it.a), command.Bulk(it.b))
 	}
-	if pairs {
-		return out.Pairs(err)
-	}
-	return out.Array(err)
+	return out.Pairs(err)
 }

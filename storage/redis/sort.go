@@ -18,10 +18,6 @@ func sortCommands() []entry {
 	}
 }
 
-// mostSorted is how many elements are sorted for a reply: they take about as much memory as the longest reply. Those
-// that are stored count for the budget of their entry.
-const mostSorted = 1 << 21
-
 var (
 	errLookedUp = command.Errorf("ERR", "BY and GET stand for more than 64 MB, or GET for more than 1048576 values")
 	errSorted   = command.Errorf("ERR", "more than 2097152 elements are not sorted for a reply: keep them in a sorted set, or STORE them")
@@ -120,7 +116,7 @@ func (s *sorting) elementsOf(c *command.Call, key []byte, reverse bool, most int
 		if most >= 0 && int64(len(out)) >= most {
 			return false
 		}
-		if tooMany = s.store == nil && len(out) == mostSorted; tooMany {
+		if tooMany = s.store == nil && len(out) == mostGathered; tooMany {
 			return false
 		}
 		c.Hold(2, len(e)) // and a sortItem

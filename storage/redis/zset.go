@@ -288,18 +288,21 @@ func zrandmember(c *command.Call, args [][]byte) (command.Reply, error) {
 // scoredReply answers members with or without their scores, or the error that came
 // of looking for them.
 func scoredReply(members []keyspace.Scored, scores bool, err error) (command.Reply, error) {
+	if err != nil {
+		return command.Reply{}, err
+	}
 	if !scores {
 		names := command.NewPack(int64(len(members)))
 		for _, m := range members {
 			names.Bulk(m.Member)
 		}
-		return names.Array(err)
+		return names.Array(nil)
 	}
 	out := command.NewList(2 * len(members))
 	for _, m := range members {
 		out.Add(command.Bulk(m.Member), command.Double(m.Score))
 	}
-	return out.Pairs(err)
+	return out.Pairs(nil)
 }
 
 // take removes up to n members from an end and gives them.
@@ -309,7 +312,7 @@ func take(c *command.Call, key []byte, n int64, highest bool) ([]keyspace.Scored
 	err := c.ZEachRank(key, 0, n, highest, func(m []byte, score float64) bool {
 		c.Hold(1, len(m))
 		out = append(out, keyspace.Scored{Member: m, Score: score})
-		return found.add(m)
+		return found.add(c, len(m))
 	})
 	if err = found.check(err); err != nil || len(out) == 0 {
 		return nil, err

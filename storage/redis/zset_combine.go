@@ -145,11 +145,15 @@ func zcombine(op operation) handler {
 		var out []keyspace.Scored
 		var found gathered
 		combineScored(c, op, ops, o, func(m keyspace.Scored) bool {
+			c.Hold(1, len(m.Member))
 			out = append(out, m)
-			return found.add(m.Member)
+			return found.add(c, len(m.Member))
 		})
+		if err := found.check(nil); err != nil {
+			return command.Reply{}, err
+		}
 		slices.SortFunc(out, inScoreOrder)
-		return scoredReply(out, o.scores, found.check(nil))
+		return scoredReply(out, o.scores, nil)
 	}
 }
 

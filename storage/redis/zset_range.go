@@ -31,7 +31,6 @@ type zspan struct {
 	kind          rangeKind
 	reverse       bool
 	scores        bool
-	answers       bool  // what is in it is for the client
 	offset, limit int64 // limit negative: none
 
 	start, stop      int64 // ranks
@@ -143,9 +142,29 @@ func (z *zspan) options(args [][]byte, any, store bool) (err error) {
 // belong to the Tx.
 func (z *zspan) collect(c *command.Call, key []byte) ([]keyspace.Scored, error) {
 	out := make([]keyspace.Scored, 0, z.expected())
-	skip, left := z.offset, z.limit
 	var found gathered
-	err := z.each(c, key, func(m []byte, score float64) bool {
+	err := z.eachInLimit(c, key, func(m []byte, score float64) bool {
+		c.Hold(1, len(m))
+		out = append(out, keyspace.Scored{Member: m, Score: score})
+		return c.MayChange() || found.add(c, len(m))
+	})
+	return out, found.check(err)
+}
+
+// names answers the members in the range without gathering them.
+func (z *zspan) names(c *command.Call, key []byte) (command.Reply, error) {
+	out := command.NewPack(z.expected())
+	err := z.eachInLimit(c, key, func(m []byte, _ float64) bool {
+		out.Bulk(m)
+		return !out.Full()
+	})
+	return out.Array(err)
+}
+
+// eachInLimit walks what LIMIT leaves of the range.
+func (z *zspan) eachInLimit(c *command.Call, key []byte, fn func(m []byte, score float64) bool) error {
+	skip, left := z.offset, z.limit
+	return z.each(c, key, func(m []byte, score float64) bool {
 		if skip != 0 { // a negative offset skips everything
 			skip--
 			return true
@@ -154,11 +173,8 @@ func (z *zspan) collect(c *command.Call, key []byte) ([]keyspace.Scored, error) 
 			return false
 		}
 		left--
-		c.Hold(1, len(m))
-		out = append(out, keyspace.Scored{Member: m, Score: score})
-		return !z.answers || found.add(m)
+		return fn(m, score)
 	})
-	return out, found.check(err)
 }
 
 // expected is how many members are worth room before they are found.
@@ -283,12 +299,15 @@ func edges(c *command.Call, key []byte) (first, last keyspace.Scored, err error)
 
 func zrange(kind rangeKind, reverse bool) handler {
 	return func(c *command.Call, args [][]byte) (command.Reply, error) {
-		z := zspan{kind: kind, reverse: reverse, answers: true}
+		z := zspan{kind: kind, reverse: reverse}
 		if err := z.parse(args[2], args[3], args[4:], kind == byAny, false); err != nil {
 			return command.Reply{}, err
 		}
+		if !z.scores {
+			return z.names(c, args[1])
+		}
 		out, err := z.collect(c, args[1])
-		return scoredReply(out, z.scores, err)
+		return scoredReply(out, true, err)
 	}
 }
 

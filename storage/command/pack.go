@@ -7,7 +7,7 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
-// Pack collects many bulk strings for a Reply: side by side, as clients of
+// Pack collects many bulk strings and numbers for a Reply: side by side, as clients of
 // either protocol get them, at a fraction of what a Reply for each would take.
 // The zero Pack is empty. What is added is copied, until it is too much for a reply.
 type Pack struct {
@@ -44,6 +44,12 @@ func (p *Pack) Bulk(b []byte) {
 	}
 	p.header('$', int64(len(b)))
 	p.frames = append(append(p.frames, b...), '\r', '\n')
+	p.n++
+}
+
+// Int adds a number.
+func (p *Pack) Int(n int64) {
+	p.header(':', n)
 	p.n++
 }
 
@@ -172,11 +178,14 @@ func (r Reply) Unpacked() Reply {
 // unpack gives the first element of frames, and those after it.
 func unpack(frames []byte) (e Reply, rest []byte) {
 	line, rest, _ := bytes.Cut(frames, []byte("\r\n"))
-	n, err := strconv.Atoi(string(line[1:]))
+	n, err := strconv.ParseInt(string(line[1:]), 10, 64)
 	if err != nil {
 		panic("command: a pack holds what is no frame: " + strconv.Quote(string(line)))
 	}
-	if line[0] == '$' {
+	switch line[0] {
+	case ':':
+		return Int(n), rest
+	case '$':
 		return Reply{Kind: KindBulk, Str: rest[:n:n]}, rest[n+2:]
 	}
 	e = Reply{Kind: KindArray, Elems: make([]Reply, n)}

@@ -49,7 +49,8 @@ type StreamGroup struct {
 	pending   int64
 	members   int64
 	stored    []byte
-	consumers []*consumer // touched ones
+	consumers []*consumer          // touched ones
+	byName    map[string]*consumer // the same, if they are several
 	changed   bool
 }
 
@@ -214,23 +215,32 @@ func decodeConsumer(name, v []byte) Consumer {
 
 // consumer gives a consumer for changing, nil if there is none.
 func (g *StreamGroup) consumer(name []byte) *consumer {
-	for _, c := range g.consumers {
-		if bytes.Equal(c.Name, name) && !c.dead {
-			return c
-		}
+	c := g.byName[string(name)]
+	if len(g.consumers) == 1 && bytes.Equal(g.consumers[0].Name, name) {
+		c = g.consumers[0]
 	}
-	v, ok := g.t.getRow(g.consumerRow(nil, name))
-	if !ok {
+	if c == nil {
+		v, ok := g.t.getRow(g.consumerRow(nil, name))
+		if !ok {
+			return nil
+		}
+		c = &consumer{Consumer: decodeConsumer(name, v), stored: v}
+		g.touch(c)
+	}
+	if c.dead { // was removed just now
 		return nil
 	}
-	for _, c := range g.consumers {
-		if bytes.Equal(c.Name, name) {
-			return nil // was removed just now
-		}
-	}
-	c := &consumer{Consumer: decodeConsumer(name, v), stored: v}
-	g.consumers = append(g.consumers, c)
 	return c
+}
+
+// touch keeps a consumer until Close. As a rule it is one; who clears up after workers that are gone touches thousands.
+func (g *StreamGroup) touch(c *consumer) {
+	if len(g.consumers) == 1 {
+		g.byName = map[string]*consumer{string(g.consumers[0].Name): g.consumers[0]}
+	}
+	if g.consumers = append(g.consumers, c); g.byName != nil {
+		g.byName[string(c.Name)] = c
+	}
 }
 
 // Consumer looks a consumer up.
@@ -249,7 +259,7 @@ func (g *StreamGroup) Join(name []byte) (created bool, err error) {
 	if g.consumer(name) != nil {
 		return false, nil
 	}
-	g.consumers = append(g.consumers, &consumer{Consumer: Consumer{Name: name, Seen: g.t.now}})
+	g.touch(&consumer{Consumer: Consumer{Name: name, Seen: g.t.now}})
 	g.members++
 	g.changed = true
 	if g.t.recording {

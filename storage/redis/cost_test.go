@@ -32,6 +32,11 @@ func (l *large) wastefulKeys(string) {
 	for i := range 1000 {
 		l.do("GEOADD", "places", "10", fmt.Sprintf("50.0001%03d", i*7919%1000), strconv.Itoa(i))
 	}
+	l.do("XGROUP", "CREATE", "jobs", "g", "0", "MKSTREAM")
+	for _, worker := range numbers("worker", l.n/5) {
+		l.do("XADD", "jobs", "*", "do", "this")
+		l.do("XREADGROUP", "GROUP", "g", worker, "STREAMS", "jobs", ">")
+	}
 }
 
 func numbers(prefix string, n int) (out []string) {
@@ -56,7 +61,7 @@ func wastefulCases() (cases []largeCase) {
 		"SORT numbers STORE to BY secret:*" + strings.Repeat("a", 100_000), "SORT_RO numbers" + strings.Repeat(" GET #", 100),
 		"SSCAN names 0 COUNT 1000 MATCH *" + strings.Repeat("a", 150) + "b", "SRANDMEMBER small -10000", "SRANDMEMBER numbers -1000",
 		"GEOSEARCHSTORE to places FROMLONLAT 10 50 BYRADIUS 10 m", "GEOSEARCHSTORE to places FROMLONLAT 10 50 BYBOX 9 9 km COUNT 1",
-		"GEOSEARCH places FROMLONLAT 10 50 BYBOX 9 9 km WITHCOORD WITHDIST",
+		"GEOSEARCH places FROMLONLAT 10 50 BYBOX 9 9 km WITHCOORD WITHDIST", "XAUTOCLAIM jobs g heir 0 0 COUNT 100000 JUSTID",
 	} {
 		c := largeCase{kind: "wasteful"}
 		for word := range strings.FieldsSeq(line) {

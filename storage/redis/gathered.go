@@ -22,7 +22,7 @@ type gathered struct {
 // add counts an element of so many bytes, and says whether there may be more.
 func (g *gathered) add(c *command.Call, bytes int) (more bool) {
 	g.bytes, g.elements = g.bytes+bytes+gatheredCost, g.elements+1
-	g.tooMuch = g.bytes > keyspace.MaxReply || g.elements > mostGathered && !c.MayChange()
+	g.tooMuch = g.tooMuch || g.bytes > keyspace.MaxReply || g.elements > mostGathered && !c.MayChange()
 	return !g.tooMuch
 }
 

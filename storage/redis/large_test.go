@@ -307,3 +307,16 @@ func TestMillionsAreNotGatheredForAReply(t *testing.T) {
 		t.Errorf("a step of a scan gives %d, and cursor %s", r.Elems[1].Len(), r.Elems[0].Text())
 	}
 }
+
+func TestWhatIsToldOfAStreamHasABound(t *testing.T) {
+	t.Parallel()
+	const pending, name = 17_000, 8000 // each counts twice, with its consumer
+	l := newLarge(t, pending)
+	l.kinds()["stream"]("k")
+	l.do("XGROUP", "CREATE", "k", "g", "0")
+	l.do("XREADGROUP", "GROUP", "g", strings.Repeat("c", name), "STREAMS", "k", ">")
+	raw := command.New("XINFO", "STREAM", "k", "FULL", "COUNT", "0")
+	if r := l.disk.run(t, l.table.Find(raw[0]), command.Call{Now: l.now}, raw); r.Text() != command.ErrReplyTooLarge.Error() {
+		t.Errorf("the answer has %d bytes", r.Size())
+	}
+}

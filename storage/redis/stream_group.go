@@ -245,7 +245,7 @@ func xpending(c *command.Call, args [][]byte) (command.Reply, error) {
 	if len(args) == 3 {
 		return pendingSummary(g), nil
 	}
-	var out command.List
+	var out command.Pack
 	if q.consumer != nil {
 		if _, ok := g.Consumer(q.consumer); !ok {
 			return command.Array(), nil
@@ -257,11 +257,26 @@ func xpending(c *command.Call, args [][]byte) (command.Reply, error) {
 			if q.idle > 0 && idle < q.idle {
 				return true
 			}
-			fits := out.Add(command.Array(streamIDReply(p.ID), command.Bulk(p.Consumer), command.Int(idle), command.Int(int64(p.Count))))
-			return fits && int64(out.Len()) < q.count
+			packPending(&out, p, true, idle)
+			return !out.Full() && out.Len() < q.count
 		})
 	}
 	return out.Array(nil)
+}
+
+// packPending adds a pending entry: its id, perhaps its consumer, a time in ms, and how often it was delivered.
+func packPending(out *command.Pack, p keyspace.Pending, named bool, ms int64) {
+	if named {
+		out.Group(4)
+	} else {
+		out.Group(3)
+	}
+	out.Bulk([]byte(p.ID.String()))
+	if named {
+		out.Bulk(p.Consumer)
+	}
+	out.Int(ms)
+	out.Int(int64(p.Count))
 }
 
 func pendingSummary(g *keyspace.StreamGroup) command.Reply {
@@ -487,6 +502,7 @@ func (a *autoclaim) candidates(c *command.Call, g *keyspace.StreamGroup) (out []
 		}
 		count--
 		out = append(out, p)
+		room -= serving(len(p.Consumer))
 		room.take(fields)
 		return true
 	})

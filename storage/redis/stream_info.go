@@ -114,34 +114,44 @@ func fullInfo(c *command.Call, key []byte, info keyspace.StreamInfo, count int64
 	if err != nil {
 		return command.Reply{}, err
 	}
-	groups := []command.Reply{}
+	groups, size := []command.Reply{}, gathered{bytes: entries.Size()}
 	err = c.XEachGroup(key, func(name []byte, g *keyspace.StreamGroup) bool {
-		groups = append(groups, fullGroupInfo(name, g, count))
-		return true
+		groups = append(groups, fullGroupInfo(c, name, g, count, &size))
+		return size.add(c, describedCost+len(name))
 	})
 	return mapReply(append(headInfo(info),
 		namedReply("entries", entries),
-		namedReply("groups", command.Array(groups...)))...), err
+		namedReply("groups", command.Array(groups...)))...), size.check(err)
 }
 
-func fullGroupInfo(name []byte, g *keyspace.StreamGroup, count int64) command.Reply {
-	pel := []command.Reply{}
-	g.EachPending(nil, keyspace.StreamID{}, keyspace.MaxStreamID, func(p keyspace.Pending) bool {
-		pel = append(pel, command.Array(streamIDReply(p.ID), command.Bulk(p.Consumer), command.Int(p.Delivered), command.Int(int64(p.Count))))
-		return int64(len(pel)) < count
-	})
-	consumers := []command.Reply{}
-	for _, c := range consumersOf(g) {
-		own := []command.Reply{}
-		g.EachPending(c.Name, keyspace.StreamID{}, keyspace.MaxStreamID, func(p keyspace.Pending) bool {
-			own = append(own, command.Array(streamIDReply(p.ID), command.Int(p.Delivered), command.Int(int64(p.Count))))
-			return int64(len(own)) < count
+// Bytes of memory, besides names: of what is said of a group or a consumer, and of a pending entry.
+const describedCost, pendingCost = 1 << 10, 48
+
+// fullGroupInfo counts what it makes, and gives up when that is too much.
+func fullGroupInfo(c *command.Call, name []byte, g *keyspace.StreamGroup, count int64, size *gathered) command.Reply {
+	pendingOf := func(consumer []byte) command.Reply {
+		var out command.Pack
+		g.EachPending(consumer, keyspace.StreamID{}, keyspace.MaxStreamID, func(p keyspace.Pending) bool {
+			packPending(&out, p, consumer == nil, p.Delivered)
+			return size.add(c, pendingCost+len(p.Consumer)) && out.Len() < count
 		})
-		consumers = append(consumers, mapReply(
-			namedReply("name", command.Bulk(c.Name)),
-			namedReply("seen-time", command.Int(c.Seen)),
-			namedReply("pel-count", command.Int(c.Pending)),
-			namedReply("pending", command.Array(own...))))
+		all, err := out.Array(nil)
+		size.tooMuch = size.tooMuch || err != nil
+		return all
+	}
+	var members []keyspace.Consumer
+	g.EachConsumer(func(m keyspace.Consumer) bool {
+		m.Name = append([]byte{}, m.Name...)
+		members = append(members, m)
+		return size.add(c, describedCost+len(m.Name))
+	})
+	consumers := make([]command.Reply, len(members))
+	for i, m := range members {
+		consumers[i] = mapReply(
+			namedReply("name", command.Bulk(m.Name)),
+			namedReply("seen-time", command.Int(m.Seen)),
+			namedReply("pel-count", command.Int(m.Pending)),
+			namedReply("pending", pendingOf(m.Name)))
 	}
 	return mapReply(
 		namedReply("name", command.Bulk(name)),
@@ -149,19 +159,8 @@ func fullGroupInfo(name []byte, g *keyspace.StreamGroup, count int64) command.Re
 		namedReply("entries-read", readReply(g)),
 		namedReply("lag", lagReply(g)),
 		namedReply("pel-count", command.Int(g.Pending())),
-		namedReply("pending", command.Array(pel...)),
+		namedReply("pending", pendingOf(nil)),
 		namedReply("consumers", command.Array(consumers...)))
-}
-
-// consumersOf gives the consumers. Their names are copies.
-func consumersOf(g *keyspace.StreamGroup) []keyspace.Consumer {
-	var out []keyspace.Consumer
-	g.EachConsumer(func(c keyspace.Consumer) bool {
-		c.Name = append([]byte{}, c.Name...)
-		out = append(out, c)
-		return true
-	})
-	return out
 }
 
 func readReply(g *keyspace.StreamGroup) command.Reply {
@@ -180,18 +179,17 @@ func lagReply(g *keyspace.StreamGroup) command.Reply {
 }
 
 func groupsInfo(c *command.Call, key []byte) (command.Reply, error) {
-	out := []command.Reply{}
+	var out command.List
 	err := c.XEachGroup(key, func(name []byte, g *keyspace.StreamGroup) bool {
-		out = append(out, mapReply(
+		return out.Add(mapReply(
 			namedReply("name", command.Bulk(name)),
 			namedReply("consumers", command.Int(g.Members())),
 			namedReply("pending", command.Int(g.Pending())),
 			namedReply("last-delivered-id", streamIDReply(g.Last)),
 			namedReply("entries-read", readReply(g)),
 			namedReply("lag", lagReply(g))))
-		return true
 	})
-	return command.Array(out...), err
+	return out.Array(err)
 }
 
 func consumersInfo(c *command.Call, key, group []byte) (command.Reply, error) {
@@ -202,12 +200,12 @@ func consumersInfo(c *command.Call, key, group []byte) (command.Reply, error) {
 	if g == nil {
 		return command.Reply{}, errNoGroupFor(key, group)
 	}
-	out := []command.Reply{}
-	for _, m := range consumersOf(g) {
-		out = append(out, mapReply(
+	var out command.List
+	g.EachConsumer(func(m keyspace.Consumer) bool {
+		return out.Add(mapReply(
 			namedReply("name", command.Bulk(m.Name)),
 			namedReply("pending", command.Int(m.Pending)),
 			namedReply("idle", command.Int(max(c.Now-m.Seen, 0)))))
-	}
-	return command.Array(out...), nil
+	})
+	return out.Array(nil)
 }

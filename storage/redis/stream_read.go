@@ -25,13 +25,14 @@ type serving int
 const (
 	oneServing serving = maxAgainBytes
 	entryCost          = 512 // of an entry without its fields, in the reply and among those pending
+	fieldCost          = 6   // around a field in the reply
 )
 
 // take makes room for an entry, and says whether there is some for another.
 func (s *serving) take(fields [][]byte) (more bool) {
 	*s -= entryCost
 	for _, f := range fields {
-		*s -= serving(len(f))
+		*s -= serving(len(f)) + fieldCost
 	}
 	return *s > 0
 }
@@ -232,7 +233,7 @@ func (r *reading) readHistory(c *command.Call, g *keyspace.StreamGroup, after ke
 	if !ok {
 		return nil
 	}
-	most := max(int64(r.room)/entryCost, 1)
+	most := max(int64(r.room)/int64(entryCost+len(r.consumer)), 1)
 	if r.count > 0 {
 		most = min(most, r.count)
 	}

@@ -70,6 +70,7 @@ func benchFSM(b *testing.B, table *command.Table, rows int) *FSM {
 		f.ApplyBatch(benchLogs(rows, 512, 1, 1, func(i int) command.Args {
 			return command.New("SET", fmt.Sprintf("key:%08d", i*2), "some value of a usual size, 50 bytes or thereabouts")
 		}))
+		defer db.Hurry()() // nobody writes for whom it would rest
 		c, err := db.Freeze()
 		if err != nil {
 			b.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/parlorchat/parlor/storage"
 )
@@ -446,36 +447,47 @@ func (t *Tx) ZEachRank(key []byte, start, n int64, reverse bool, fn func(member 
 		return err
 	}
 	n = min(n, o.count-start)
-	visit := func(m []byte, s float64) bool {
+	var from, to []byte
+	place, ok := t.placeAt(o, start, n, reverse)
+	if behind := o.count - start - n; !ok && o.apart && behind < start { // nearer to the other end
+		if n <= manyElements {
+			for _, m := range slices.Backward(t.fromEnd(o, behind, n, !reverse)) {
+				if !fn(m.Member, m.Score) {
+					break
+				}
+			}
+			return nil
+		}
+		if ok = behind+n < start; ok { // they may be more than there is memory, and are passed twice
+			place = t.fromEnd(o, behind+n-1, 1, !reverse)[0].place()
+		}
+	}
+	switch {
+	case ok && reverse:
+		start, to = 0, append(place, 0)
+	case ok:
+		start, from = 0, place
+	}
+	return t.zwalk(key, from, to, reverse, func(m []byte, s float64) bool {
 		if start > 0 {
 			start--
 			return true
 		}
 		n--
 		return fn(m, s) && n > 0
-	}
-	place, ok := t.placeAt(o, start, n, reverse)
-	if behind := o.count - 1 - start; !ok && o.apart && behind < start {
-		place, ok = t.placeBehind(o, behind, !reverse), true
-	}
-	if !ok {
-		return t.zwalk(key, nil, nil, reverse, visit)
-	}
-	if start = 0; reverse {
-		return t.zwalk(key, nil, append(place, 0), true, visit)
-	}
-	return t.zwalk(key, place, nil, false, visit)
+	})
 }
 
-// placeBehind passes so many members of a large set, and gives the place of the next.
-func (t *Tx) placeBehind(o *object, members int64, reverse bool) (place []byte) {
+// fromEnd skips members of a large set, from the lowest or if reverse the highest, and gives the next n.
+func (t *Tx) fromEnd(o *object, skip, n int64, reverse bool) []Scored {
+	some := make([]Scored, 0, n)
 	t.zrows(o, nil, nil, reverse, func(m []byte, score float64) bool {
-		if members--; members < 0 {
-			place = Scored{m, score}.place()
+		if skip--; skip < 0 {
+			some = append(some, Scored{m, score})
 		}
-		return members >= 0
+		return int64(len(some)) < n
 	})
-	return place
+	return some
 }
 
 // ZRank says how many members come before a member, or after it if reverse. It

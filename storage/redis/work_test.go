@@ -121,3 +121,23 @@ func TestKeysFindsWhatAScanFinds(t *testing.T) {
 		}
 	}
 }
+
+// Ranks are come to in several ways, by how far they are from either end and how many they are.
+func TestARangeOfRanksIsThatPartOfAll(t *testing.T) {
+	const members = 1000
+	o := newOurs()
+	for i := range members {
+		o.do("ZADD", "k", strconv.Itoa(i/3), strconv.Itoa(i))
+	}
+	ranks := []int{0, 1, 300, 499, 500, 501, 600, 743, 744, 900, 998, 999}
+	for _, name := range []string{"ZRANGE", "ZREVRANGE"} {
+		all := o.do(name, "k", "0", "-1").Elems
+		for i, from := range ranks {
+			for _, to := range ranks[i:] {
+				if got := show(o.do(name, "k", strconv.Itoa(from), strconv.Itoa(to))); got != show(command.Array(all[from:to+1]...)) {
+					t.Errorf("%s %d %d gives %.60s", name, from, to, got)
+				}
+			}
+		}
+	}
+}

@@ -24,7 +24,7 @@ var breaks = map[string]patch{
 	"slew": {"the leader's clock follows the machine's at once", "node/clock.go",
 		"limit := passed / slewShare", "limit := off.Abs()"},
 	"watch": {"WATCH watches nothing", "raftfsm/apply.go",
-		"if x.tx.Revision(watches[i].Key) != watches[i].Revision {", "if false {"},
+		"return x.tx.Revision(w.Key) != w.Revision", "return false"},
 	"rewrite": {"what the page cache shows after a start counts as if it were on disk", "raftfsm/logmend.go",
 		"_, err = f.WriteAt(b[from:], int64(from))\n", ""},
 	"missed": {"who may have missed messages stays connected", "resp/pubsub_others.go",

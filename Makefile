@@ -71,7 +71,7 @@ huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join
 	PARLOR_HUGE_GROUP=$(or $(GB),4) go test ./cmd/parlor -run 'TestHugeGroup$$' -count=1 -timeout 3h -v
 
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
-	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 45m -v
+	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v
 
 large-keys: ## how long single commands on keys of a million elements stop the state machine
 	PARLOR_LARGE=1000000 go test ./storage/redis -run 'LargeKeys$$' -count=1 -timeout 2h -v

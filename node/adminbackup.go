@@ -1,10 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -98,39 +95,5 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (out
 	if o.Foreign {
 		path += "?foreign=1"
 	}
-	resp, err := a.send(ctx, http.MethodPost, path, r)
-	if err != nil {
-		return out, err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil {
-		return out, fmt.Errorf("reading the member's answer: %w", err)
-	}
-	return out, nil
-}
-
-// send sends a request whose body or answer may be of any size.
-func (a *Admin) send(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://parlor"+path, body)
-	if err != nil {
-		return nil, err
-	}
-	patient := a.http
-	patient.Timeout = 0
-	resp, err := patient.Do(req)
-	if err != nil {
-		return nil, a.unreachable(err)
-	}
-	if resp.StatusCode == http.StatusOK {
-		return resp, nil
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	if err != nil {
-		return nil, err
-	}
-	if !bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {
-		return nil, errors.New("the member answered " + resp.Status)
-	}
-	return nil, decodeError(b)
+	return out, a.await(ctx, http.MethodPost, path, r, &out)
 }

@@ -19,7 +19,8 @@ import (
 )
 
 // Admin is the way to the running member of a data folder, for the command
-// line.
+// line. Its errors are UNREACHABLE if the member does not run, and UNKNOWN if it was
+// asked to change something and has not answered.
 type Admin struct {
 	dir  string
 	http http.Client
@@ -29,7 +30,6 @@ type Admin struct {
 func NewAdmin(dir string) *Admin {
 	path := folder.Socket(dir)
 	return &Admin{dir: dir, http: http.Client{
-		Timeout: 30 * time.Second,
 		Transport: &http.Transport{
 			DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -84,67 +84,7 @@ func (a *Admin) Checkpoint(ctx context.Context) error {
 	return a.do(ctx, http.MethodPost, "/checkpoint", nil, nil)
 }
 
-// Metrics copies the member's metrics, in Prometheus' text form.
-func (a *Admin) Metrics(ctx context.Context, w io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://parlor/metrics", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := a.http.Do(req)
-	if err != nil {
-		return a.unreachable(err)
-	}
-	defer resp.Body.Close()
-	_, err = io.Copy(w, resp.Body)
-	return err
-}
-
-func (a *Admin) unreachable(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
-		return folder.ErrNotOwner(a.dir, err.Error())
-	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return fault.New(fault.Unreachable, "the node on the data folder "+a.dir+" has not answered: "+err.Error())
-	}
-	why := fmt.Sprintf("no node runs on the data folder %s: start it with parlor serve, or name another folder with --data-dir", a.dir)
-	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) { // these say no more
-		why += " (" + err.Error() + ")"
-	}
-	return fault.New(fault.Unreachable, why)
-}
-
-func (a *Admin) do(ctx context.Context, method, path string, in, out any) error {
-	var body io.Reader
-	if in != nil {
-		b, err := json.Marshal(in)
-		if err != nil {
-			return err
-		}
-		body = bytes.NewReader(b)
-	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://parlor"+path, body)
-	if err != nil {
-		return err
-	}
-	resp, err := a.http.Do(req)
-	if err != nil {
-		return a.unreachable(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		b, err := io.ReadAll(resp.Body)
-		if err != nil {
-			return err
-		}
-		return decodeError(b)
-	}
-	if out == nil {
-		return nil
-	}
-	return json.NewDecoder(resp.Body).Decode(out)
-}
-
-// Fetch copies what the admin socket answers at a path, such as /log or
+// Fetch copies what the admin socket answers at a path, such as /log, /metrics or
 // /debug/pprof/heap.
 func (a *Admin) Fetch(ctx context.Context, path string, w io.Writer) error {
 	resp, err := a.send(ctx, http.MethodGet, path, nil)
@@ -154,4 +94,92 @@ func (a *Admin) Fetch(ctx context.Context, path string, w io.Writer) error {
 	defer resp.Body.Close()
 	_, err = io.Copy(w, resp.Body)
 	return err
+}
+
+// adminPatience is how long the member has for what does not take longer with the size of its table.
+const adminPatience = 30 * time.Second
+
+// do sends in and receives out, both as JSON and both optional.
+func (a *Admin) do(ctx context.Context, method, path string, in, out any) error {
+	var body io.Reader
+	if in != nil {
+		b, err := json.Marshal(in)
+		if err != nil {
+			return err
+		}
+		body = bytes.NewReader(b)
+	}
+	ctx, cancel := context.WithTimeout(ctx, adminPatience)
+	defer cancel()
+	return a.await(ctx, method, path, body, out)
+}
+
+// await sends a body of any size, and waits for the answer for as long as that takes. out may be nil.
+func (a *Admin) await(ctx context.Context, method, path string, body io.Reader, out any) error {
+	resp, err := a.send(ctx, method, path, body)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if out == nil {
+		return nil
+	}
+	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
+		return fmt.Errorf("reading the member's answer: %w", err)
+	}
+	return nil
+}
+
+// send gives an answer that is no error, whose body the caller reads and closes.
+func (a *Admin) send(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://parlor"+path, body)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := a.http.Do(req)
+	if err != nil {
+		return nil, a.unanswered(method, err)
+	}
+	if resp.StatusCode == http.StatusOK {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {
+		return nil, errors.New("the member answered " + resp.Status)
+	}
+	return nil, decodeError(b)
+}
+
+// unanswered is the error of a request that has no answer. One that has reached the socket may have been
+// carried out: the member can have ended just before it answered, or stand still and go on later.
+func (a *Admin) unanswered(method string, err error) error {
+	var failed *net.OpError
+	if errors.As(err, &failed) && failed.Op == "dial" {
+		return a.unreachable(failed)
+	}
+	what := "has ended before it answered"
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		what = "has not answered in time"
+	}
+	why := fmt.Sprintf("the node on the data folder %s %s (%v)", a.dir, what, err)
+	if method == http.MethodGet {
+		return fault.New(fault.Unreachable, why)
+	}
+	return fault.New(fault.Unknown, why+": it may have been done or not; look with parlor status, on any node, before you try again")
+}
+
+// unreachable is the error of a socket that takes no connection.
+func (a *Admin) unreachable(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return folder.ErrNotOwner(a.dir, err.Error())
+	}
+	why := fmt.Sprintf("no node runs on the data folder %s: start it with parlor serve, or name another folder with --data-dir", a.dir)
+	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) { // these say no more
+		why += " (" + err.Error() + ")"
+	}
+	return fault.New(fault.Unreachable, why)
 }

@@ -8,7 +8,5 @@ import (
 // Reseed gives the member the group's state. It takes as long as sending the
 // whole table does.
 func (a *Admin) Reseed(ctx context.Context) (out Reseeded, err error) {
-	patient := Admin{dir: a.dir, http: a.http}
-	patient.http.Timeout = 0
-	return out, patient.do(ctx, http.MethodPost, "/reseed", nil, &out)
+	return out, a.await(ctx, http.MethodPost, "/reseed", nil, &out)
 }

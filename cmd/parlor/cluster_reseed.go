@@ -44,10 +44,11 @@ yields. If a third node is only away, let it come back before you reseed.`,
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			done, err := node.NewAdmin(dir).Reseed(cmd.Context())
-			if code(err) == fault.Unreachable {
+			then := "serves"
+			if c := code(err); c == fault.Unreachable || c == fault.Unknown { // the damage may just have ended it
 				stopped, failed := server.ReseedStopped(cmd.Context(), dir)
 				if code(failed) != fault.Locked { // else it runs, and meant what it said
-					done, err = stopped, failed
+					done, err, then = stopped, failed, "can be started: parlor serve"
 				}
 			}
 			if err != nil {
@@ -56,7 +57,7 @@ yields. If a third node is only away, let it come back before you reseed.`,
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), done)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "this node has the state of %.8s as of log index %d (%d bytes) and serves\n", done.From, done.Index, done.Bytes)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "this node has the state of %.8s as of log index %d (%d bytes) and %s\n", done.From, done.Index, done.Bytes, then)
 			return err
 		},
 	}

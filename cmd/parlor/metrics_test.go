@@ -52,7 +52,7 @@ func (g *localGroup) metricsAreDocumented(t *testing.T) {
 	exposed := map[string]*dto.MetricFamily{}
 	for _, m := range g.members {
 		var own bytes.Buffer
-		if err := node.NewAdmin(m.dataDir).Metrics(t.Context(), &own); err != nil {
+		if err := node.NewAdmin(m.dataDir).Fetch(t.Context(), "/metrics", &own); err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range []string{fetch(t, "http://"+m.http+"/metrics"), own.String()} {

@@ -47,6 +47,9 @@ Either way the backup is checked to its last row before anything changes.`,
 		Args: oneArgument("restore needs the file of a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.file = args[0]
+			if f.save == "-" {
+				return wrongUsef("--save needs the name of a file")
+			}
 			_, err := folder.Inspect(o.Dir)
 			var notFormed *fault.Error
 			if errors.As(err, &notFormed) && notFormed.Code == fault.NotFormed {
@@ -136,6 +139,8 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 		if saved, err = saveFirst(cmd, dir, f.save); err != nil {
 			return fmt.Errorf("taking a backup of what there is now (nothing was changed): %w", err)
 		}
+		// Now, for the node goes on if this command is ended, and a second try would save what the first has restored.
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "what there is now was saved as %s: restoring that undoes this\n", saved)
 	}
 	file, err := os.Open(f.file)
 	if err != nil {
@@ -144,6 +149,10 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 	defer func() { _ = file.Close() }()
 	tell("the node checks every row while the group goes on; then writes wait until a majority has the table. This takes minutes, and parlor status shows the last part")
 	restored, err := admin.Restore(cmd.Context(), file, node.RestoreOptions{Foreign: f.foreign})
+	if code(err) == fault.Unknown {
+		return fault.New(fault.Unknown, "the node on the data folder "+dir+" has ended in the middle, and the group may have either state: "+
+			"restore again, on any node that runs, with --without-backup")
+	}
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ const (
 	Quorum       = "QUORUM"       // would leave the group without a majority
 	Behind       = "BEHIND"       // the member has not caught up
 	Unreachable  = "UNREACHABLE"  // nobody answers there
+	Unknown      = "UNKNOWN"      // it was asked for, and may have happened or not
 	NotLeader    = "NOTLEADER"    // asked of a member that does not lead
 	NoLeader     = "CLUSTERDOWN"  // there is none, or this member knows of none
 	Invalid      = "INVALID"      // an argument that makes no sense

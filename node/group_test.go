@@ -77,6 +77,13 @@ func specs() []command.Spec {
 		}},
 		{Name: "COPY", Arity: 3, Flags: command.Write | command.Copies, Run: duplicate},
 		{Name: "LMOVE", Arity: 3, Flags: command.Write, Run: duplicate}, // which writes as much and does not say so
+		{Name: "WORK", Arity: -2, Flags: command.Write, Run: func(c *command.Call, args [][]byte) (command.Reply, error) {
+			for _, rows := range args[1:] {
+				n, _ := strconv.Atoi(string(rows))
+				c.Work(n)
+			}
+			return command.OK, nil
+		}},
 		{Name: "NOW", Arity: 1, Flags: command.Write, Run: func(c *command.Call, _ [][]byte) (command.Reply, error) {
 			return command.Int(c.Now), nil
 		}},

@@ -27,6 +27,7 @@ type pending struct {
 	limits Limits
 	table  *command.Table
 	level  func() int // the group's feature level
+	futile *futile
 	// foreign is called when a request of this start has run that this process
 	// knows nothing of.
 	foreign func()
@@ -73,7 +74,7 @@ type call struct {
 func newPending(origin [16]byte, boot uint64, table *command.Table, limits Limits) *pending {
 	return &pending{
 		origin: origin, boot: boot, table: table, limits: limits, level: func() int { return command.FirstLevel }, foreign: func() {},
-		ring: make([]slot, 1024), first: 1, next: 1, end: 1,
+		futile: newFutile(), ring: make([]slot, 1024), first: 1, next: 1, end: 1,
 		arrived: make(chan struct{}, 1), telling: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }
@@ -173,7 +174,7 @@ func (p *pending) check(r *command.Request) (load, error) {
 			l.copies++
 		}
 	}
-	return l, nil
+	return l, p.futile.check(r)
 }
 
 // databasesExist says whether all databases that a request names exist, and
@@ -409,8 +410,9 @@ func (p *pending) outcomeOf(s *slot) error {
 	return command.ErrNoLeader
 }
 
-// expire ends the requests whose deadline has passed.
+// expire ends the requests whose deadline has passed, and lets futile ones be tried again.
 func (p *pending) expire(now time.Time) {
+	p.futile.expire(now)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := now.UnixNano()

@@ -169,6 +169,9 @@ func (x *run) item(it *Item) error {
 			return err
 		}
 	}
+	if why := x.purse.final(); why != nil && f.cfg.TooMuch != nil && !f.replaying {
+		f.cfg.TooMuch(&it.Request, why, x.purse.worked())
+	}
 	if mine {
 		result.Err, result.Work = x.purse.refusal, x.purse.worked()
 		result.Request, result.Changed, result.Looked, result.Took = it.Seq, x.batch.Mark() != before, x.looked, x.stop()

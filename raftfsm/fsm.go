@@ -37,6 +37,10 @@ type Observer func(index uint64, touched []string)
 // order and must not block.
 type Effects func(index uint64, effects []command.Effect)
 
+// TooMuch is told of a request, of whichever node, that was undone because by itself it is more than the budget
+// of an entry, with its error and the work that was lost (keyspace.Cost.AllWork). It must not block, nor keep r.
+type TooMuch func(r *command.Request, why *command.Error, work int64)
+
 // Config of an FSM.
 type Config struct {
 	DB    *storage.DB
@@ -49,6 +53,7 @@ type Config struct {
 	Waiter   Waiter   // may be nil
 	Observer Observer // may be nil
 	Effects  Effects  // may be nil; see Record
+	TooMuch  TooMuch  // may be nil
 	// Stopwatch tells a time that only grows, from any beginning. It is looked
 	// at around requests of this node, for Result.Took and nothing else: no
 	// command knows of it. nil: Took is 0.

@@ -70,6 +70,14 @@ func (p *purse) open() {
 	p.refusal = nil
 }
 
+// final is the refusal of a request that is too much by itself; nil if it is done, or refused for its neighbours.
+func (p *purse) final() *command.Error {
+	if why, _ := p.refusal.(*command.Error); why != command.ErrBusy {
+		return why
+	}
+	return nil
+}
+
 // worked is the work of the request so far, on this node.
 func (p *purse) worked() int64 {
 	return keyspace.Cost{Memory: p.memory.taken(), Work: p.work.taken() + p.reading.taken()}.AllWork()

@@ -132,6 +132,9 @@ func TestAnEntryWorksOnlySoLong(t *testing.T) {
 				m.apply(entry(1, request(alice, 1, 1, cmd(slices.Concat([]string{"RPUSH", "list"}, make([]string, elements), []string{"last"})...))))
 				m.fsm.budgetOf = workIs(budget)
 				m.apply(entry(2, items...))
+				if undone := strings.HasPrefix(c.want, "TOOSLOW"); (m.tooMuch == 1) != undone {
+					t.Errorf("a member is told of %d requests that were too much", m.tooMuch)
+				}
 			}
 			asks.sameAs(other)
 			var got []string

@@ -60,6 +60,7 @@ type member struct {
 	results  map[string]command.Result // by "boot/seq"
 	touched  [][]string
 	observed []uint64
+	tooMuch  int // requests that TooMuch was told of
 }
 
 func newMember(t testing.TB, id [16]byte) *member {
@@ -76,7 +77,7 @@ func (m *member) start() {
 		m.t.Fatal(err)
 	}
 	m.db = db
-	m.fsm = New(Config{DB: db, Table: m.table, Node: m.id, Waiter: m, Observer: m.observe, Fatal: m.onFatal})
+	m.fsm = New(Config{DB: db, Table: m.table, Node: m.id, Waiter: m, Observer: m.observe, TooMuch: m.noteTooMuch, Fatal: m.onFatal})
 	m.snaps = NewSnapshotStore(db, func(error) {})
 }
 
@@ -101,6 +102,8 @@ func (m *member) onFatal(err error) { m.fatal = append(m.fatal, err) }
 func (m *member) observe(index uint64, touched []string) {
 	m.observed, m.touched = append(m.observed, index), append(m.touched, touched)
 }
+
+func (m *member) noteTooMuch(*command.Request, *command.Error, int64) { m.tooMuch++ }
 
 func resultKey(boot, seq uint64) string { return fmt.Sprintf("%d/%d", boot, seq) }
 

@@ -97,6 +97,16 @@ func tightLoads() []tightLoad {
 			return command(client, i-1)
 		}
 	}
+	// The very same would be refused before the log the second time.
+	anew := func(n int, command func(client, i int) []string) func(client, i int) []string {
+		all := transaction(n+1, command)
+		return func(client, i int) []string {
+			if i%(n+3) == n+1 {
+				return []string{"SET", "try", fmt.Sprint(client, i)}
+			}
+			return all(client, i)
+		}
+	}
 	pause := func(p *os.Process, stopped, running time.Duration) {
 		standStill(stopped, p)
 		time.Sleep(running)
@@ -109,7 +119,8 @@ func tightLoads() []tightLoad {
 		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
 		{name: "searches from a crowd", clients: 200, pipeline: 1, before: elements("RPUSH", 100), command: search},
 		{name: "searches in a pipeline", clients: 1, pipeline: 500, before: elements("RPUSH", 500), command: search},
-		{name: "searches in a transaction", clients: 1, pipeline: 60_002, before: elements("RPUSH", 500), command: transaction(60_000, search)},
+		{name: "searches in a transaction", clients: 1, pipeline: 60_003, before: elements("RPUSH", 500), command: anew(60_000, search)},
+		{name: "searches in the same transaction again and again", clients: 1, pipeline: 102, before: elements("RPUSH", 500), command: transaction(100, search)},
 		{name: "transactions that sort more than there is memory", clients: 1, pipeline: 4, inTable: true, before: func(t *testing.T, c *rawClient) {
 			for range 1200 {
 				c.send("RPUSH", "source", mb)
@@ -118,10 +129,10 @@ func tightLoads() []tightLoad {
 		}, command: transaction(2, func(_, i int) []string {
 			return [][]string{{"INCR", "n"}, {"SORT_RO", "source", "ALPHA", "LIMIT", "0", "1"}}[i]
 		})},
-		{name: "transactions that copy sorted sets", clients: 1, pipeline: 102, before: elements("ZADD", 200), command: transaction(100, copying)},
-		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 102, before: value(15 << 20), command: transaction(100, copying), follower: away},
+		{name: "transactions that copy sorted sets", clients: 1, pipeline: 103, before: elements("ZADD", 200), command: anew(100, copying)},
+		{name: "transactions that copy beside a follower that is away", clients: 4, pipeline: 103, before: value(15 << 20), command: anew(100, copying), follower: away},
 		{name: "transactions that copy as much as they may", clients: 4, pipeline: 20, before: value(15 << 20), command: transaction(18, copying), follower: away},
-		{name: "transactions that read and copy", clients: 1, pipeline: 102, before: value(15 << 20), command: transaction(100, func(_, i int) []string {
+		{name: "transactions that read and copy", clients: 1, pipeline: 103, before: value(15 << 20), command: anew(100, func(_, i int) []string {
 			return [][]string{{"GET", "source"}, copying(0, i)}[min(i/15, 1)]
 		})},
 		{name: "copies of more than there is memory", clients: 1, pipeline: 3, before: func(t *testing.T, c *rawClient) {
@@ -130,7 +141,7 @@ func tightLoads() []tightLoad {
 				c.flush(t, 1)
 			}
 		}, command: func(_, i int) []string {
-			return [][]string{{"HLEN", "source"}, {"COPY", "source", "to"}, {"SET", "k", "v"}}[i%3]
+			return [][]string{{"HLEN", "source"}, {"COPY", "source", fmt.Sprint("to", i)}, {"SET", "k", "v"}}[i%3]
 		}},
 		{name: "ranges of more than there is memory", clients: 1, pipeline: 7, inTable: true, before: func(t *testing.T, c *rawClient) {
 			for i := range 80_000 {
@@ -139,7 +150,7 @@ func tightLoads() []tightLoad {
 				}
 			}
 		}, command: func(_, i int) []string {
-			return strings.Fields([]string{"ZREMRANGEBYRANK source 10 -1", "ZRANGE source 10 -1", "ZRANGE source 0 -1 WITHSCORES",
+			return strings.Fields([]string{fmt.Sprintf("ZREMRANGEBYRANK source %d -1", 10+i), "ZRANGE source 10 -1", "ZRANGE source 0 -1 WITHSCORES",
 				"MULTI", "INCR n", "ZSCAN source 0 COUNT 100000", "EXEC"}[i%7])
 		}},
 		{name: "a copy of two million fields, and a kill", clients: 1, pipeline: 1, before: elements("HSET", 2000), command: always("COPY", "source", "to", "REPLACE"), killAt: 60 << 20},

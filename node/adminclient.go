@@ -157,9 +157,8 @@ func (a *Admin) send(ctx context.Context, method, path string, body io.Reader) (
 // unanswered is the error of a request that has no answer. One that has reached the socket may have been
 // carried out: the member can have ended just before it answered, or stand still and go on later.
 func (a *Admin) unanswered(method string, err error) error {
-	var failed *net.OpError
-	if errors.As(err, &failed) && failed.Op == "dial" {
-		return a.unreachable(failed)
+	if notConnected(err) {
+		return a.unreachable(err)
 	}
 	what := "has ended before it answered"
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

@@ -152,6 +152,12 @@ func (c *callClient) call(ctx context.Context, id, method string, args, out any)
 	return c.callAt(ctx, id, addr, method, args, out)
 }
 
+// notConnected says whether a request has failed before any of it was sent.
+func notConnected(err error) bool {
+	var failed *net.OpError
+	return errors.As(err, &failed) && failed.Op == "dial"
+}
+
 // callAt asks whoever is at addr; id may be empty.
 func (c *callClient) callAt(ctx context.Context, id, addr, method string, args, out any) error {
 	body, err := json.Marshal(args)

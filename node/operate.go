@@ -67,27 +67,37 @@ func (n *Node) TransferLeader(ctx context.Context, to string) error {
 }
 
 // atLeader calls fn with the leader's id until fn does not fail for lack of
-// one, or time is up.
+// one, or time is up. CLUSTERDOWN says that nothing was changed, so once a leader
+// was reached it is UNKNOWN instead: he may have done it, or enough of it for the
+// next one to finish.
 func (n *Node) atLeader(ctx context.Context, fn func(ctx context.Context, leader string) error) error {
 	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose)
 	defer cancel()
-	for {
+	for reached := false; ; {
 		r := n.routes.get()
-		err := error(errNotLeader)
 		if r.leader != "" {
-			err = fn(ctx, r.leader)
-		}
-		if e := (*fault.Error)(nil); err == nil || errors.As(err, &e) && e.Code != fault.NotLeader {
-			return err
+			err := fn(ctx, r.leader)
+			switch e := (*fault.Error)(nil); {
+			case errors.As(err, &e) && e.Code == fault.NoLeader && reached:
+				return errLeaderSilent
+			case err == nil || e != nil && e.Code != fault.NotLeader:
+				return err
+			}
+			reached = reached || !notConnected(err)
 		}
 		select {
 		case <-r.changed:
 		case <-time.After(5 * routeBackoff):
 		case <-ctx.Done():
+			if reached {
+				return errLeaderSilent
+			}
 			return command.ErrNoLeader
 		}
 	}
 }
+
+var errLeaderSilent = fault.New(fault.Unknown, "the leader was asked, and has not answered in time or leads no more: it may have been done, or be finished by the next one; look with parlor status before you try again")
 
 func (n *Node) answerOperate(ctx context.Context, _ string, body []byte) (any, error) {
 	var op Operation

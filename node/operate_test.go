@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/parlorchat/parlor/node/fault"
@@ -38,6 +40,32 @@ func TestAVoteIsTakenAndGivenBack(t *testing.T) {
 	must(t, ask(t, m, DoPromote, m.NodeID()))
 	must(t, ask(t, m, DoPromote, m.NodeID()))
 	g.waitVoters(3)
+}
+
+// An operator who is told that nothing was changed counts on the member.
+func TestAnOperationThatTheLeaderHasNotAnsweredMayBeDone(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, nil)
+	l := g.leader()
+	leader, asked, third := g.members[l], g.members[(l+1)%3], g.members[(l+2)%3].NodeID()
+	g.kill((l + 2) % 3)
+
+	leader.changing.Lock() // he hangs between the two steps of a removal
+	goOn := sync.OnceFunc(leader.changing.Unlock)
+	defer goOn()
+	ctx, timeIsUp := context.WithCancel(t.Context())
+	defer timeIsUp()
+	answer := make(chan error, 1)
+	go func() { answer <- asked.Remove(ctx, third, false) }()
+	g.wait("the first step", func() bool { return asked.isRemoved(third) })
+	timeIsUp()
+	wantCode(t, <-answer, fault.Unknown)
+	goOn()
+	g.wait("the second step", func() bool { return len(asked.servers()) == 2 })
+
+	g.kill(l)
+	g.wait("the leader to be missed", func() bool { return asked.routes.get().leader == "" })
+	wantCode(t, asked.Operate(ctx, Operation{Do: DoFinalize}), fault.NoLeader)
 }
 
 func TestALeaderThatIsDemotedHandsOver(t *testing.T) {

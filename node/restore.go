@@ -132,7 +132,7 @@ func (n *Node) leadHere(ctx context.Context) error {
 			err := n.TransferLeader(ctx, n.id.NodeID)
 			if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.Behind || e.Code == fault.Unreachable) {
 				refusal = e
-			} else if err != nil && !errors.Is(err, command.ErrNoLeader) && ctx.Err() == nil {
+			} else if err != nil && !errors.Is(err, command.ErrNoLeader) && !errors.Is(err, errLeaderSilent) && ctx.Err() == nil {
 				return fmt.Errorf("making this member the leader: %w", err)
 			}
 		}

@@ -200,14 +200,16 @@ const (
 
 // freeShare is how many free pages call for one more page in a transaction:
 // each transaction sorts and writes the list of them anew, which must not
-// become most of the work.
+// become most of the work. A long list makes the file grow, too: see "Compaction" in DESIGN.md.
 const freeShare = 128
 
-// grown gives steps that fit a file with so many free pages.
-func (s steps) grown(free int) steps {
-	if n := free / freeShare; n > s.pages {
+// steps gives those that fit the data file with the free pages that it has. The caller holds disk.
+func (db *DB) steps() steps {
+	s, stats := db.opt.steps, db.file.bolt.Stats()
+	if n := (stats.FreePageN + stats.PendingPageN) / freeShare; n > s.pages {
 		s.bytes *= int64(n) / int64(s.pages)
 		s.pages, s.rows = n, max(s.rows, n)
+		s.leaves = max(s.leaves, min(int64(n)*int64(db.file.bolt.Info().PageSize), db.opt.OverlayBudget))
 	}
 	return s
 }
@@ -226,8 +228,7 @@ const hasteFactor = 16
 
 // most is what the next transaction writes at most.
 func (w *writing) most() steps {
-	s := w.file.bolt.Stats()
-	most := w.db.opt.steps.grown(s.FreePageN + s.PendingPageN)
+	most := w.db.steps()
 	if w.db.pressed() {
 		most.bytes = max(most.bytes, hasteFactor*w.db.opt.steps.bytes)
 	}
@@ -260,7 +261,7 @@ func (w *writing) writeAtOnce() error {
 		return true
 	})
 	err := w.update(func(tx *bbolt.Tx) error {
-		if n, err := w.put(tx, w.batch, w.db.opt.steps.ofAnyPages()); err != nil {
+		if n, err := w.put(tx, w.batch, w.db.steps().ofAnyPages()); err != nil {
 			return err
 		} else if n < len(w.batch) {
 			return errTooMuch

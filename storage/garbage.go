@@ -217,11 +217,11 @@ func (db *DB) removeGarbage(limit int) (removed int, err error) {
 // removeAll removes rows in one transaction. With errTooMuch it has removed none, and
 // tells how many would have fit.
 func (db *DB) removeAll(keys [][]byte) (fit int, err error) {
-	gone := tombstones(keys)
+	gone, most := tombstones(keys), db.steps().ofAnyPages()
 	err = db.update("removing garbage", func(tx *bbolt.Tx) error {
 		from := newRowWriter(tx, db.file.cache, nil)
 		from.bucket.FillPercent = bbolt.DefaultFillPercent // fewer leaves are joined
-		if fit, err = from.putSome(gone, db.opt.steps.ofAnyPages()); err == nil && fit < len(gone) {
+		if fit, err = from.putSome(gone, most); err == nil && fit < len(gone) {
 			return errTooMuch
 		}
 		return err
@@ -235,8 +235,9 @@ func (db *DB) removeAll(keys [][]byte) (fit int, err error) {
 
 func (db *DB) findGarbage(limit int) (keys [][]byte, more bool, err error) {
 	defer turnFault(&err)()
+	most := steps{rows: limit, leaves: db.steps().leaves}
 	err = db.file.bolt.View(func(tx *bbolt.Tx) (err error) {
-		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, steps{rows: limit, leaves: db.opt.steps.leaves})
+		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, most)
 		return err
 	})
 	return keys, more, err

@@ -150,8 +150,7 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 	tell("the node checks every row while the group goes on; then writes wait until a majority has the table. This takes minutes, and parlor status shows the last part")
 	restored, err := admin.Restore(cmd.Context(), file, node.RestoreOptions{Foreign: f.foreign})
 	if code(err) == fault.Unknown {
-		return fault.New(fault.Unknown, "the node on the data folder "+dir+" has ended in the middle, and the group may have either state: "+
-			"restore again, on any node that runs, with --without-backup")
+		return fault.New(fault.Unknown, "the node on the data folder "+dir+" has ended in the middle, and the group may have either state: restore again, on any node that runs")
 	}
 	if err != nil {
 		return err

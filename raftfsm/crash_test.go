@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -30,7 +29,6 @@ type crashed struct {
 
 // doomed is a member whose folders are copied at each point.
 type doomed struct {
-	mu sync.Mutex // garbage is collected beside everything else
 	*member
 	store  *LogStore
 	logDir string
@@ -57,7 +55,7 @@ func newDoomed(t *testing.T) *doomed {
 	t.Helper()
 	d := &doomed{logDir: memory(t)}
 	d.member = &member{t: t, dir: memory(t), id: bob, table: testTable(), results: map[string]command.Result{}, crash: d.hit}
-	d.store = quietLog(t, d.logDir) // before the table, whose goroutines come by d.hit
+	d.store = quietLog(t, d.logDir)
 	d.start()
 	t.Cleanup(d.stop)
 	return d
@@ -91,8 +89,6 @@ func openWAL(t *testing.T, dir string, size int) *wal.WAL {
 
 // hit copies what is on disk now.
 func (d *doomed) hit(point string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	last, err := d.store.LastIndex()
 	if err != nil {
 		d.t.Fatal(err)

@@ -72,7 +72,13 @@ func newMember(t testing.TB, id [16]byte) *member {
 
 func (m *member) start() {
 	m.t.Helper()
-	db, err := storage.Open(m.dir, storage.Options{ClusterID: "test", MapSize: 1 << 30, Fatal: m.onFatal, Crash: m.crash})
+	opt := storage.Options{ClusterID: "test", MapSize: 1 << 30, Fatal: m.onFatal, Crash: m.crash}
+	if m.crash != nil {
+		// No goroutine that collects garbage: it would come by while the test
+		// writes the log, and what is copied then is of no one instant.
+		opt.GarbageBudget = 1000
+	}
+	db, err := storage.Open(m.dir, opt)
 	if err != nil {
 		m.t.Fatal(err)
 	}

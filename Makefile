@@ -70,6 +70,9 @@ huge: ## a node with GB=20 of values: its memory, reads and writes at random, re
 huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join, one is reseeded, a backup is restored (Linux, 12 × GB of disk)
 	PARLOR_HUGE_GROUP=$(or $(GB),4) go test ./cmd/parlor -run 'TestHugeGroup$$' -count=1 -timeout 3h -v
 
+crowded: ## a node with GB=4 of values on a disk that has no room to compact them: its file does not grow (Linux, root)
+	PARLOR_CROWDED=$(or $(GB),4) go test ./cmd/parlor -run 'TestCrowdedDisk$$' -count=1 -timeout 3h -v
+
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
 	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v
 
@@ -94,5 +97,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group tight large-keys mixed failover
+.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded tight large-keys mixed failover
 .DEFAULT_GOAL := help

@@ -238,6 +238,30 @@ func TestAnAlarmSaysIfRemovingDataIsInVain(t *testing.T) {
 	}
 }
 
+// An unlisted table grows with each time that it makes holes: it is asked late, but
+// before there is an alarm, and for as long as there is one.
+func TestWhenFreePagesAreGivenBack(t *testing.T) {
+	t.Parallel()
+	const need = 100 << 20
+	for _, c := range []struct {
+		free, reusable   uint64 // hundredths of need
+		listed, unlisted bool
+	}{
+		{free: 300, reusable: 1000},
+		{free: 200, reusable: 1000, listed: true},
+		{free: 45, reusable: 1000, listed: true, unlisted: true},
+		{free: 110, reusable: 60, listed: true, unlisted: true},
+		{free: 45, reusable: 10},
+	} {
+		d := diskUse{Disk: folder.Disk{Total: 10 * need, Free: c.free * need / 100}, hasTable: true}
+		for unlisted, want := range map[bool]bool{false: c.listed, true: c.unlisted} {
+			if got := (usage{reusable: c.reusable * need / 100, unlisted: unlisted}).wantsBack(d, need); got != want {
+				t.Errorf("%+v, unlisted %v: %v", c, unlisted, got)
+			}
+		}
+	}
+}
+
 // A member whose folder is yet to be made knows the disk that it will be on: the first
 // file of its log must fit there.
 func TestTheDiskOfAFolderThatIsNotThere(t *testing.T) {

@@ -50,6 +50,7 @@ type usage struct {
 	disks    []diskUse
 	table    uint64 // used for rows, in the file and in memory
 	reusable uint64 // taken by free pages of the table's file
+	unlisted bool   // see storage.Stats
 }
 
 type diskUse struct {
@@ -129,6 +130,7 @@ func (n *Node) usage(raised bool) usage {
 	t.passing = uint64(n.db.Passing()) // before the disk is asked: what goes in between would be missing in both
 	u := n.opt.usage(t)
 	u.table += uint64(st.OverlayBytes)
+	u.unlisted = st.Unlisted
 	return u
 }
 
@@ -255,18 +257,27 @@ func (n *Node) watchRoom(ctx context.Context) {
 	}
 }
 
-// giveBack has the table begin to give free pages back to a disk that is getting short
-// of room: then the log can use it as well, and a compaction. It may take some seconds,
-// so it begins well before there is an alarm.
-func (n *Node) giveBack(u usage) {
-	kept := u.reusable
+// wantsBack says whether the table's free pages are to be given back to a disk. That may
+// take some seconds, so it begins well before there is an alarm. Not so for an unlisted
+// table, which does not grow by itself, but a little each time that it makes holes.
+func (u usage) wantsBack(d diskUse, need uint64) bool {
+	if !d.hasTable || u.reusable < max(need/roomFloor, 1) {
+		return false
+	}
+	if u.unlisted {
+		return !u.enough(d, 2*need, need/100*roomOver)
+	}
 	u.reusable = 0
+	return !u.enough(d, need, need/100*roomEarly)
+}
+
+// giveBack has the table begin to give free pages back to a disk that is getting short
+// of room: then the log can use it as well, and a compaction.
+func (n *Node) giveBack(u usage) {
 	for _, d := range u.disks {
-		if d.hasTable {
-			d.rows = max(d.rows, uint64(n.opt.Limits.OverlayHard)) // as for an alarm to end
-		}
+		d.rows = max(d.rows, uint64(n.opt.Limits.OverlayHard)) // as for an alarm to end
 		need := n.opt.Limits.need(d.Total)
-		if !d.hasTable || kept < max(need/roomFloor, 1) || u.enough(d, need, need/100*roomEarly) || !n.giving.CompareAndSwap(false, true) {
+		if !u.wantsBack(d, need) || !n.giving.CompareAndSwap(false, true) {
 			continue
 		}
 		n.background(func() {

@@ -169,6 +169,9 @@ func (b *busy) read() error {
 // send gives another table what the data file holds.
 func (b *busy) send(to *DB) error {
 	s, err := b.db.OpenStream()
+	if errors.Is(err, ErrNoRoom) || errors.Is(err, ErrUnsettled) {
+		return nil // the list of free pages cannot be written now
+	}
 	if err != nil {
 		return err
 	}
@@ -219,6 +222,9 @@ func TestEverythingAtTheSameTime(t *testing.T) {
 	again(t, &wg, stop, b.read)
 	again(t, &wg, stop, func() error {
 		_, _ = b.db.Compact(context.Background()) // what is installed ends it
+		if rand.IntN(2) == 0 {
+			failToCompact(b.db)
+		}
 		return nil
 	})
 	given := int64(0)

@@ -200,7 +200,7 @@ const (
 
 // freeShare is how many free pages call for one more page in a transaction:
 // each transaction sorts and writes the list of them anew, which must not
-// become most of the work. A long list makes the file grow, too: see "Compaction" in DESIGN.md.
+// become most of the work. A long list makes the file grow, too: see "Free pages" in DESIGN.md.
 const freeShare = 128
 
 // steps gives those that fit the data file with the free pages that it has. The caller holds disk.

@@ -46,6 +46,11 @@ func (db *DB) fileUse() (used, free int64) {
 	return max(db.base.tx.Size()-free, 0), free
 }
 
+// manyFree is how many bytes of free pages are worth doing something about.
+func (db *DB) manyFree() int64 {
+	return orDefault(db.opt.CompactBytes, db.opt.Disk().part(compactPart, compactBytes))
+}
+
 // considerCompaction starts a compaction if it is worth it. The caller holds
 // disk.
 func (db *DB) considerCompaction() {
@@ -57,16 +62,13 @@ func (db *DB) considerCompaction() {
 	if db.collecting && db.garbageLeft.Load() {
 		share = compactAtOnce
 	}
-	least := db.opt.CompactBytes
-	if least == 0 {
-		least = db.opt.Disk().part(compactPart, compactBytes)
-	}
-	if free < least || float64(free) < share*float64(used+free) {
+	if free < db.manyFree() || float64(free) < share*float64(used+free) {
 		return
 	}
 	if !db.compaction.CompareAndSwap(false, true) {
 		return
 	}
+	f := db.file
 	db.work.Go(func() {
 		defer db.compaction.Store(false)
 		r, err := db.compact(db.ctx)
@@ -76,7 +78,7 @@ func (db *DB) considerCompaction() {
 		case db.ctx.Err() == nil:
 			db.opt.Logger.Warn("the data file was not compacted", "err", err, "again_after", compactRetry)
 			db.disk.Lock()
-			db.compactAfter = time.Now().Add(compactRetry)
+			db.compactAfter, f.notCompacted = time.Now().Add(compactRetry), true
 			db.disk.Unlock()
 		}
 	})
@@ -111,8 +113,7 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 		return nil, err
 	}
 	used, free := db.fileUse()
-	// The copy takes less, as a rule. What is left over lets others write beside it.
-	if err := db.makeRoom(used + db.opt.Disk().part(sparePart, spareBytes)); err != nil {
+	if err := db.makeRoom(db.copyTakes(used)); err != nil {
 		return nil, err
 	}
 	started := time.Now()
@@ -144,10 +145,29 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 	return r, nil
 }
 
+// copyTakes is the room that a compaction asks for, of a file of which so many bytes are
+// used. The copy takes less, as a rule; what is left over lets others write beside it.
+func (db *DB) copyTakes(used int64) int64 {
+	return used + db.opt.Disk().part(sparePart, spareBytes)
+}
+
+// spareAtBest is spare for a disk without the table's free pages, and without files that
+// will not stay.
+func (db *DB) spareAtBest(bytes int64) error {
+	if db.spare(bytes) == nil {
+		return nil
+	}
+	used, _ := db.fileUse()
+	return db.spare(bytes - max(db.Stats().TakenBytes-used, 0) - db.Passing())
+}
+
 // makeRoom has the disk have as many bytes and some for others, if it can.
 func (db *DB) makeRoom(bytes int64) error {
 	if db.spare(bytes) == nil {
 		return nil
+	}
+	if err := db.spareAtBest(bytes); err != nil {
+		return err // holes would not help
 	}
 	if _, err := db.GiveBack(noLimit); err != nil {
 		return err

@@ -224,11 +224,22 @@ type DB struct {
 
 // update runs one transaction of the data file, which the caller says the
 // purpose of.
-func (db *DB) update(what string, fn func(tx *bbolt.Tx) error) (err error) {
+func (db *DB) update(what string, fn func(tx *bbolt.Tx) error) error {
+	return db.commit(what, !db.spareList(), fn)
+}
+
+// commit is update for who says whether the list of free pages is written.
+func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err error) {
 	done := db.watch(what, db.opt.CommitTimeout)
 	defer done()
 	defer turnFault(&err)()
-	return db.file.bolt.Update(fn)
+	return db.file.bolt.Update(func(tx *bbolt.Tx) error {
+		if err := fn(tx); err != nil {
+			return err // the file stays as it is, listed or not
+		}
+		db.file.bolt.NoFreelistSync = !listed
+		return nil
+	})
 }
 
 // saved is what a restart would find.
@@ -274,6 +285,9 @@ func (db *DB) open() error {
 	}
 	if err := errors.Join(SyncDir(db.dir), RewriteHead(path)); err != nil {
 		return fmt.Errorf("opening data file %s: %w", path, err)
+	}
+	if err := relist(path, db.opt.Logger, db.crash); err != nil {
+		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
 	f, err := db.openFile(path)
 	if err != nil {
@@ -385,6 +399,12 @@ func (db *DB) Close() error {
 	db.work.Wait()
 	db.disk.Lock()
 	defer db.disk.Unlock()
+	var err error
+	if db.usable() == nil {
+		if err = db.writeList(); errors.Is(err, ErrNoRoom) {
+			err = nil // the next start takes longer
+		}
+	}
 	db.mu.Lock()
 	if db.closed {
 		db.mu.Unlock()
@@ -396,7 +416,6 @@ func (db *DB) Close() error {
 
 	b.release()
 	db.file.release()
-	var err error
 	for _, f := range files {
 		<-f.done
 		err = errors.Join(err, f.err)
@@ -461,6 +480,7 @@ type Stats struct {
 	MapBytes         int64         // what the data file can grow to
 	FreePages        int           // of the data file, to be used again
 	PendingPages     int           // free, but perhaps still read
+	Unlisted         bool          // the file does not say which these are: a start after a crash reads all of it
 	PageSize         int           // bytes
 	Readers          int           // transactions of long reads and streams, and one for short reads
 	Checkpoints      uint64        // written since the start
@@ -510,6 +530,7 @@ func (db *DB) Stats() Stats {
 		s.TakenBytes = taken(db.file.raw)
 	}
 	s.FreePages, s.PendingPages = bolt.FreePageN, bolt.PendingPageN
+	s.Unlisted = db.base.unlisted
 	s.PageSize, s.Readers = db.file.bolt.Info().PageSize, bolt.OpenTxN
 	return s
 }

@@ -79,6 +79,9 @@ type file struct {
 	// time to let the file go slowly.
 	replaced context.Context
 	wanted   func() bool // the disk is about to need the room that it takes; set with replaced
+
+	notCompacted bool // it was tried in vain. This and the next are guarded by DB.disk
+	wasUnlisted  bool // the log has told so
 }
 
 // base is a read transaction of a data file, shared by all readers of one
@@ -93,6 +96,7 @@ type base struct {
 
 	incarnation [incarnationSize]byte
 	writing     uint64 // index of a checkpoint that is in the file in part; 0: none
+	unlisted    bool   // it has no list of its free pages
 }
 
 // openFile opens a data file that exists. With want 0 only as much is mapped
@@ -277,7 +281,7 @@ func (f *file) begin() (*base, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading data file %s: %w", f.path, err)
 	}
-	b := &base{file: f, tx: tx}
+	b := &base{file: f, tx: tx, unlisted: f.unlisted()}
 	open := false
 	defer func() {
 		if !open { // perhaps by a panic of bbolt's, and who closes the file waits for it

@@ -88,6 +88,14 @@ func (db *DB) unread() ([]span, error) {
 	if db.file.raw == nil || db.file.bolt.Stats().OpenTxN > 1 { // one is everybody's, of the last state
 		return nil, nil
 	}
+	if db.file.unlisted() {
+		if err := db.writeList(); errors.Is(err, ErrNoRoom) {
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+		return db.unread()
+	}
 	m, err := lastBoltMeta(db.file.raw, db.file.bolt.Info().PageSize)
 	if err != nil {
 		return nil, err

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math"
 )
 
 // bbolt tells how many pages of a file are free, but not which. So its list of
 // them is read here, where the last transaction wrote it. All of it is checked: a
-// layout that is not understood has no free pages.
+// layout that is not understood has no free pages. It is written here for relist alone.
 
 // span is a part of a data file, in bytes.
 type span struct{ from, to int64 }
@@ -22,13 +23,14 @@ const (
 	freelistFlag = 0x10 // of the page with the list
 	longList     = 0xFFFF
 	metaLen      = 56 // without its sum
+	noList       = math.MaxUint64
 )
 
 // boltMeta is what a file's first two pages say: the later one counts.
 type boltMeta struct {
 	pageSize int64
 	root     uint64 // page that the buckets are found from
-	freelist uint64 // page that the list begins at
+	freelist uint64 // page that the list begins at, or noList
 	pages    uint64 // that the file has
 	tx       uint64 // transaction that wrote it
 }
@@ -39,10 +41,15 @@ func readBoltMeta(page []byte) (m boltMeta, ok bool) {
 		return m, false
 	}
 	b, n := page[pageHeader:], binary.NativeEndian
-	sum := fnv.New64a()
-	_, _ = sum.Write(b[:metaLen])
 	m = boltMeta{pageSize: int64(n.Uint32(b[8:])), root: n.Uint64(b[16:]), freelist: n.Uint64(b[32:]), pages: n.Uint64(b[40:]), tx: n.Uint64(b[48:])}
-	return m, n.Uint32(b) == boltMagic && n.Uint32(b[4:]) == boltVersion && n.Uint64(b[metaLen:]) == sum.Sum64()
+	return m, n.Uint32(b) == boltMagic && n.Uint32(b[4:]) == boltVersion && n.Uint64(b[metaLen:]) == boltSum(b)
+}
+
+// boltSum is what follows the bytes of a boltMeta.
+func boltSum(meta []byte) uint64 {
+	sum := fnv.New64a()
+	_, _ = sum.Write(meta[:metaLen])
+	return sum.Sum64()
 }
 
 // lastBoltMeta gives what the last transaction wrote.
@@ -60,6 +67,53 @@ func lastBoltMeta(f io.ReaderAt, pageSize int) (last boltMeta, err error) {
 		return last, errors.New("its first pages are not understood")
 	}
 	return last, nil
+}
+
+// findBoltMeta is lastBoltMeta for who does not know the size of pages.
+func findBoltMeta(f io.ReaderAt) (m boltMeta, ok bool) {
+	for size := 1 << 10; size <= boltHead/2; size *= 2 {
+		if m, err := lastBoltMeta(f, size); err == nil {
+			return m, true
+		}
+	}
+	return m, false
+}
+
+// listPages makes a list of free pages that is to lie behind all others.
+func (m boltMeta) listPages(free []uint64) []byte {
+	n := binary.NativeEndian
+	pages := int64(pageHeader+8+8*len(free))/m.pageSize + 1
+	b := make([]byte, 0, pages*m.pageSize)
+	b = n.AppendUint64(b, m.pages)
+	b = n.AppendUint16(b, freelistFlag)
+	b = n.AppendUint16(b, uint16(min(len(free), longList)))
+	b = n.AppendUint32(b, uint32(pages-1))
+	if len(free) >= longList {
+		b = n.AppendUint64(b, uint64(len(free)))
+	}
+	for _, id := range free {
+		b = n.AppendUint64(b, id)
+	}
+	return b[:cap(b)]
+}
+
+// next gives what a transaction that has only appended a list of so many pages would
+// write at last, and where: the two first pages take turns.
+func (m boltMeta) next(f io.ReaderAt, listed uint64) (page []byte, at int64, err error) {
+	page = make([]byte, m.pageSize)
+	if _, err := f.ReadAt(page, int64(m.tx%2)*m.pageSize); err != nil {
+		return nil, 0, err
+	}
+	if there, ok := readBoltMeta(page); !ok || there != m {
+		return nil, 0, errors.New("its first pages are not in the order of their transactions")
+	}
+	b, n, id := page[pageHeader:], binary.NativeEndian, (m.tx+1)%2
+	n.PutUint64(page, id)
+	n.PutUint64(b[32:], m.pages)
+	n.PutUint64(b[40:], m.pages+listed)
+	n.PutUint64(b[48:], m.tx+1)
+	n.PutUint64(b[metaLen:], boltSum(b))
+	return page, int64(id) * m.pageSize, nil
 }
 
 // freeSpans gives what no row of the state that m is of lies in, in order.

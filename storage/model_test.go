@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -157,7 +158,7 @@ func (m *machine) reopen(t *rapid.T) {
 	opt.manyRows = rapid.SampledFrom([]int{2, 5, manyRows}).Draw(t, "changes that make a list")
 	opt.leastGap = rapid.IntRange(1, 3).Draw(t, "deleted rows in a gap")
 	if rapid.Bool().Draw(t, "a full disk") {
-		opt.Disk = func() Disk { return Disk{Total: 1} }
+		opt.Disk = func() Disk { return Disk{Total: 1, Free: 4 << 10} } // a short list of free pages fits
 	}
 	opt.steps.pages = rapid.SampledFrom([]int{1, stepPages}).Draw(t, "pages in a transaction")
 	opt.steps.rows = rapid.IntRange(1, 20).Draw(t, "rows in a transaction")
@@ -306,6 +307,9 @@ func (m *machine) GiveBack(t *rapid.T) {
 	}
 }
 
+// FailToCompact leaves the data file unlisted from now on, if the disk is full.
+func (m *machine) FailToCompact(*rapid.T) { failToCompact(m.db) }
+
 // Compact begins a compaction or takes its next step: others come in between.
 func (m *machine) Compact(t *rapid.T) {
 	var err error
@@ -427,6 +431,9 @@ func (m *machine) Restart(t *rapid.T) {
 
 func (m *machine) Send(t *rapid.T) {
 	s, err := m.db.OpenStream()
+	if errors.Is(err, ErrNoRoom) && m.db.file.unlisted() {
+		return
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -30,7 +31,8 @@ type FileStats struct {
 
 // Inspect reads what a table's folder says of itself, without its rows. The
 // folder is locked meanwhile: while a process uses it, that is the error. It
-// changes nothing.
+// changes nothing, but for a list of free pages that a crash has left to be written
+// (freelist.go): that reads all of the file, here as for Check and Compact.
 func Inspect(dir string) (*FileStats, error) {
 	var s *FileStats
 	err := offline(dir, func(o *offlineFile) (err error) {
@@ -89,6 +91,9 @@ func lockFolder(dir string) (release func(), err error) {
 func readFolder(dir string, fn func(*offlineFile) error) (err error) {
 	defer turnFault(&err)()
 	path := filepath.Join(dir, dataName)
+	if err := relist(path, slog.New(slog.DiscardHandler), func(string) {}); err != nil {
+		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
+	}
 	b, err := bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType,
 	})

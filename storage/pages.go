@@ -46,11 +46,9 @@ func (r *fileReader) all(size int64, pageSize int) (err error) {
 	if r.last, err = lastBoltMeta(r.file, pageSize); err != nil {
 		return err
 	}
-	if int64(r.last.pages) > size/int64(pageSize) {
-		return fmt.Errorf("it has %d bytes, and speaks of %d pages of %d", size, r.last.pages, pageSize)
+	if err := r.begin(size); err != nil {
+		return err
 	}
-	r.used = make([]uint64, r.last.pages/64+1)
-	r.use(0, 2)
 	free, err := r.last.freeSpans(r.file)
 	if err != nil {
 		r.damaged("%w", err)
@@ -66,6 +64,16 @@ func (r *fileReader) all(size int64, pageSize int) (err error) {
 	return nil
 }
 
+// begin comes before any page is read of a file of so many bytes.
+func (r *fileReader) begin(size int64) error {
+	if r.last.pages > uint64(size/r.last.pageSize) {
+		return fmt.Errorf("it has %d bytes, and speaks of %d pages of %d", size, r.last.pages, r.last.pageSize)
+	}
+	r.used = make([]uint64, r.last.pages/64+1)
+	r.use(0, 2)
+	return nil
+}
+
 func (r *fileReader) damaged(format string, args ...any) {
 	if !r.tired {
 		r.tired = !r.found(fmt.Errorf("the structure of the file is damaged: "+format, args...))
@@ -76,16 +84,18 @@ func (r *fileReader) damaged(format string, args ...any) {
 func (r *fileReader) use(id, n uint64) (first bool) {
 	first = true
 	for ; n > 0; id, n = id+1, n-1 {
-		first = first && r.used[id/64]&(1<<(id%64)) == 0
+		first = first && !r.isUsed(id)
 		r.used[id/64] |= 1 << (id % 64)
 	}
 	return first
 }
 
+func (r *fileReader) isUsed(id uint64) bool { return r.used[id/64]&(1<<(id%64)) != 0 }
+
 // leftOver looks for pages that are neither used nor free.
 func (r *fileReader) leftOver() {
 	for id := uint64(0); id < r.last.pages && !r.tired; id++ {
-		if r.used[id/64]&(1<<(id%64)) == 0 {
+		if !r.isUsed(id) {
 			r.damaged("page %d is neither used nor free", id)
 		}
 	}

@@ -48,7 +48,8 @@ type Stream struct {
 
 // OpenStream begins a snapshot of the last checkpoint. If the data file holds part
 // of the next one only, it waits for that to be finished: it is a large one, there is
-// little room, or the last process was ended while it wrote it.
+// little room, or the last process was ended while it wrote it. So it does for
+// any checkpoint if the file is unlisted (freelist.go).
 func (db *DB) OpenStream() (*Stream, error) {
 	b, err := db.wholeBase()
 	if err != nil {
@@ -77,7 +78,7 @@ func (db *DB) OpenStream() (*Stream, error) {
 	return s, nil
 }
 
-// wholeBase gives the data file as of a whole checkpoint, retained.
+// wholeBase gives the data file as of a whole checkpoint, with its list of free pages, retained.
 func (db *DB) wholeBase() (*base, error) {
 	for {
 		if err := db.waitSettled(); err != nil {
@@ -85,17 +86,39 @@ func (db *DB) wholeBase() (*base, error) {
 		}
 		db.mu.RLock()
 		b, closed := db.base, db.closed
-		if !closed && b.writing == 0 {
+		if !closed && b.writing == 0 && !b.unlisted {
 			b.retain()
 		}
 		db.mu.RUnlock()
 		switch {
 		case closed:
 			return nil, ErrClosed
-		case b.writing == 0:
+		case b.writing != 0:
+		case !b.unlisted:
 			return b, nil
+		default:
+			if err := db.listForStream(); err != nil {
+				return nil, err
+			}
 		}
 	}
+}
+
+// listForStream has readers look at the data file as it is now, with its list.
+func (db *DB) listForStream() error {
+	defer db.Hurry()() // a checkpoint that takes its time has the disk
+	db.disk.Lock()
+	defer db.disk.Unlock()
+	if err := db.usable(); err != nil {
+		return err
+	}
+	if db.partial {
+		return ErrUnsettled
+	}
+	if err := db.writeList(); err != nil {
+		return err
+	}
+	return db.refresh()
 }
 
 // writeTo writes the data file and the trailer.

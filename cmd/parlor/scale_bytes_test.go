@@ -32,7 +32,7 @@ func TestHugeFigures(t *testing.T) {
 	g := startGroup(t, 1, nil)
 	m := g.members[0]
 	memory := watchMemory(t, m)
-	h := &huge{m: m, values: int(gigabytes * (1 << 30) / hugeValue)}
+	h := &huge{m: m, values: int(gigabytes * (1 << 30) / hugeValue), going: 3}
 	defer h.progress(t, memory)()
 	begun := time.Now()
 	h.fill(t, 0, h.values/2, func(i int) int { return i })
@@ -83,7 +83,7 @@ func hugeSize(i int) int { return hugeValue/4 + i*7919%(3*hugeValue/2) }
 type huge struct {
 	m      *member
 	values int
-	whole  bool         // none is ever removed
+	going  int          // of five, by shrink
 	busy   atomic.Int64 // times that a write was refused because checkpoints did not keep up, or timed out
 }
 
@@ -266,13 +266,13 @@ func tellTimes(t *testing.T, doing string, d time.Duration, took map[string][]ti
 }
 
 // stays says which values shrink leaves.
-func (h *huge) stays(i int) bool { return h.whole || i%5 < 2 }
+func (h *huge) stays(i int) bool { return i%5 < 5-h.going }
 
 func (h *huge) shrink(t *testing.T) {
 	t.Helper()
 	c := dialRaw(t, h.m.resp)
 	defer c.close()
-	const step = 835 // 500 go
+	const step = 835 // up to 500 go
 	for at := 0; at < h.values; at += step {
 		some := slices.DeleteFunc(numbers(at, min(at+step, h.values), func(i int) int { return i }), h.stays)
 		if !h.insist(t, c, some, func(i int) { c.send("DEL", hugeKey(i)) }) {

@@ -26,7 +26,7 @@ func TestHugeGroup(t *testing.T) {
 	g := startGroup(t, 1, nil)
 	first := g.members[0]
 	memories := []*memoryWatch{watchMemory(t, first)}
-	h := &huge{m: first, values: int(gigabytes * (1 << 30) / hugeValue), whole: true}
+	h := &huge{m: first, values: int(gigabytes * (1 << 30) / hugeValue)}
 	h.fill(t, 0, h.values, func(i int) int { return i })
 	fillScattered(t, h)
 	waitCheckpoint(t, first)

@@ -1,0 +1,119 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// Each transaction writes the list of the data file's free pages, so that a start need
+// not look for them. A long one makes the file grow until it is compacted ("Free pages"
+// in DESIGN.md). So where that cannot be done, transactions leave the file
+// unlisted. The list is then written for who needs it: a stream, holes, the next start.
+
+// spareList says whether the next transaction is to write no list. The caller holds disk.
+func (db *DB) spareList() bool {
+	used, free := db.fileUse()
+	if free < db.manyFree() || !db.file.notCompacted && db.spareAtBest(db.copyTakes(used)) == nil {
+		return false
+	}
+	if !db.file.wasUnlisted {
+		db.file.wasUnlisted = true
+		db.opt.Logger.Warn("the data file has many free pages and cannot be compacted: until it is, a start after a crash reads all of it",
+			"used", used, "free_pages", free)
+	}
+	return true
+}
+
+// writeList brings the list into the data file, if it lacks there. With ErrNoRoom
+// nothing has happened; other errors are fatal. The caller holds disk.
+func (db *DB) writeList() error {
+	if !db.file.unlisted() {
+		return nil
+	}
+	size := int64(db.file.bolt.Stats().FreelistInuse)
+	if d := db.opt.Disk(); d.Total > 0 && d.Free < 2*size { // others write too
+		return fmt.Errorf("%w: not even for the list of its free pages, %d bytes: remove other files from it, or make it larger", ErrNoRoom, size)
+	}
+	if err := db.commit("writing the list of free pages", true, func(*bbolt.Tx) error { return nil }); err != nil {
+		return db.fatal(fmt.Errorf("writing the list of the free pages of %s: %w", db.file.path, err))
+	}
+	db.crash("list-written")
+	return nil
+}
+
+// unlisted says whether the last transaction wrote no list. It is for who writes the file.
+func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
+
+// relist gives a data file that nobody has open its list, if a crash has left it
+// without. That reads all of it, and ErrDamaged says what was wrong there. bbolt would
+// do it too, but waits for the disk once for each page, keeps all their numbers in a
+// map, and ends the process at damage.
+func relist(path string, log *slog.Logger, crash func(point string)) (err error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	m, ok := findBoltMeta(f)
+	if !ok || m.freelist != noList {
+		return nil // bbolt tells what is wrong with a head that is not understood
+	}
+	started := time.Now()
+	log.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
+	free, err := findFree(f, m)
+	if err != nil {
+		return err
+	}
+	list := m.listPages(free)
+	if err := writeSynced(f, list, int64(m.pages)*m.pageSize); err != nil {
+		return err
+	}
+	crash("list-appended")
+	head, at, err := m.next(f, uint64(int64(len(list))/m.pageSize))
+	if err == nil {
+		err = writeSynced(f, head, at)
+	}
+	if err == nil {
+		log.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
+	}
+	return err
+}
+
+// findFree gives the numbers of the pages that no tree of an unlisted file has, in order.
+func findFree(f *os.File, m boltMeta) (free []uint64, err error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	var damage error
+	r := &fileReader{
+		file: f, last: m, most: sweep{sweepPages, sweepBytes},
+		found: func(err error) bool { damage = err; return false },
+		row:   func(_, _ []byte) bool { return true },
+	}
+	if err = r.begin(info.Size()); err == nil {
+		r.tree(subtree{page: m.root}, r.bucket)
+	}
+	if err := cmp.Or(err, damage); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	for id := range m.pages {
+		if !r.isUsed(id) {
+			free = append(free, id)
+		}
+	}
+	return free, nil
+}
+
+func writeSynced(f *os.File, p []byte, at int64) error {
+	if _, err := f.WriteAt(p, at); err != nil {
+		return err
+	}
+	return f.Sync()
+}

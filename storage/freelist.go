@@ -51,9 +51,9 @@ func (db *DB) writeList() error {
 func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
 
 // relist gives a data file that nobody has open its list, if a crash has left it
-// without. That reads all of it, and ErrDamaged says what was wrong there. bbolt would
-// do it too, but waits for the disk once for each page, keeps all their numbers in a
-// map, and ends the process at damage.
+// without. That reads all of it, and ErrDamaged says what was wrong with its pages;
+// a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
+// once for each page, keeps all their numbers in a map, and ends the process at damage.
 func relist(path string, log *slog.Logger, crash func(point string)) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -95,7 +95,6 @@ func findFree(f *os.File, m boltMeta) (free []uint64, err error) {
 	r := &fileReader{
 		file: f, last: m, most: sweep{sweepPages, sweepBytes},
 		found: func(err error) bool { damage = err; return false },
-		row:   func(_, _ []byte) bool { return true },
 	}
 	if err = r.begin(info.Size()); err == nil {
 		r.tree(subtree{page: m.root}, r.bucket)

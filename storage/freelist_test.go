@@ -247,25 +247,38 @@ func TestTheListThatAStartWrites(t *testing.T) {
 	}
 }
 
-// What lies below a damaged page is not taken for free.
-func TestADamagedFileGetsNoList(t *testing.T) {
+// What lies below a damaged page is not taken for free. A damaged value is in nobody's way.
+func TestTheListOfADamagedFile(t *testing.T) {
 	t.Parallel()
 	c := newCrowded(t)
 	c.rewrite()
-	dir := c.crash()
-	path := filepath.Join(dir, dataName)
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
+	damaged := func(change func(data []byte)) (dir string, data []byte) {
+		dir = c.crash()
+		data, err := os.ReadFile(filepath.Join(dir, dataName))
+		if err == nil {
+			change(data)
+			err = os.WriteFile(filepath.Join(dir, dataName), data, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return dir, data
 	}
-	data[int(c.base.rows.bucket.RootPage())*c.Stats().PageSize+10]-- // it has one element less
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+
+	dir, data := damaged(func(data []byte) {
+		data[int(c.base.rows.bucket.RootPage())*c.Stats().PageSize+10]-- // it has one element less
+	})
 	if _, err := Open(dir, Options{Logger: c.opt.Logger}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("opened: %v", err)
 	}
-	if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, data) {
+	if after, err := os.ReadFile(filepath.Join(dir, dataName)); err != nil || !bytes.Equal(after, data) {
 		t.Errorf("the file was changed; error %v", err)
+	}
+
+	dir, _ = damaged(func(data []byte) {
+		copy(data, bytes.ReplaceAll(data, append(rowKey(2), 2), append(rowKey(2), 3)))
+	})
+	if r, err := Check(dir, CheckOptions{}); err != nil || len(r.Damage) != 1 || !listed(t, dir) {
+		t.Errorf("checked: %v, %+v", err, r)
 	}
 }

@@ -21,6 +21,7 @@ type fileReader struct {
 	used []uint64 // a bit for each page
 	most sweep
 	// found hears what is wrong, row of each row; who has heard enough says false.
+	// Without row, rows are not compared with their sums.
 	found func(error) bool
 	row   func(key, value []byte) bool
 	tired bool
@@ -242,7 +243,7 @@ func inOrder(all []element, from, to []byte) error {
 func (r *fileReader) bucket(e element) {
 	const head = 16 // page (8), sequence (8); without a page it is all here
 	each := func(element) {}
-	if bytes.Equal(e.key, bucketRows) {
+	if bytes.Equal(e.key, bucketRows) && r.row != nil {
 		each = r.readRow
 	}
 	if !e.bucket || len(e.value) < head {

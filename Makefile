@@ -82,7 +82,7 @@ large-keys: ## how long single commands on keys of a million elements stop the s
 failover: ## ROUNDS=20 kills, transfers and standstills of the leader as a client sees them, and the memory of idle nodes
 	PARLOR_FAILOVER=$(or $(ROUNDS),20) go test ./cmd/parlor -run 'Test(Failover|Standstill)Figures$$' -count=1 -timeout 30m -v
 
-powercut: build ## a million writes on disks that forget what was not synced, while all power is cut (Linux, FUSE, root)
+powercut: build ## all power is cut, on disks that forget what was not synced: in a million writes, in checkpoints, compactions, installations and starts (Linux, FUSE, root)
 	go -C testdata/powercut run . -parlor $(CURDIR)/parlor
 
 chaos: ## MINUTES=5 of nodes killed, paused and cut off, disks full and clocks set under load; what clients saw is checked (SEED=… repeats, Linux)

@@ -23,6 +23,12 @@ import (
 // pageSize is what is on the medium or is not, as a whole.
 const pageSize = 4096
 
+// Modes of fallocate.
+const (
+	keepSize  = 1
+	punchHole = 2
+)
+
 // Disk is a file system that keeps in memory what was written, until it is
 // told to sync. A cut of the power loses the rest, or some of it: each page
 // that was not synced may have come to the medium or not. What was done to a
@@ -42,6 +48,7 @@ type Disk struct {
 	lies  bool          // it says that it has synced, and has not
 	plain bool          // it takes no writes past the page cache
 	dead  bool
+	watch func(Event)
 	files map[uint64]*content // by inode
 	done  []change            // to folders, not synced, oldest first
 	names int
@@ -149,6 +156,36 @@ func (d *Disk) Lie(lies bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lies = lies
+}
+
+// Event is what is about to be done to a file or a folder: it is synced, or renamed.
+type Event struct {
+	Path    string // below Mount
+	Renamed bool
+}
+
+func (e Event) String() string {
+	if e.Renamed {
+		return "the renaming of " + e.Path
+	}
+	return "the sync of " + e.Path
+}
+
+// Watch has fn called before each Event: it may Cut. Several calls may be at the same
+// time. nil ends it.
+func (d *Disk) Watch(fn func(Event)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.watch = fn
+}
+
+func (d *Disk) tell(e Event) {
+	d.mu.Lock()
+	watch := d.watch
+	d.mu.Unlock()
+	if watch != nil {
+		watch(e)
+	}
 }
 
 // Losses tells what the cuts did.
@@ -274,6 +311,15 @@ func (c *content) truncate(size int64) {
 	c.size, c.backed, c.reserved = size, min(c.backed, size), min(c.reserved, size)
 }
 
+// punch makes a hole of whole pages. It is on the medium at once, before anything that
+// was written earlier and not synced.
+func (c *content) punch(off, size int64) error {
+	for at := off / pageSize; at < (off+size)/pageSize; at++ {
+		delete(c.pages, at)
+	}
+	return syscall.Fallocate(c.fd, keepSize|punchHole, off, size)
+}
+
 // sync brings a file to the medium.
 func (c *content) sync() error {
 	// Truncating a file to the size that it has would take its reserved room.
@@ -371,6 +417,7 @@ func (n *node) path() string { return filepath.Join(n.RootData.Path, n.Path(n.Ro
 // handle is an open file.
 type handle struct {
 	d    *Disk
+	n    *node
 	c    *content
 	told int // of so many syncs that failed: each handle hears of all, once
 }
@@ -394,7 +441,7 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	}
 	c.handles++
 	// What is in the page cache stays there when a process ends.
-	return &handle{n.d, c, c.failed}, fuse.FOPEN_KEEP_CACHE, fs.OK
+	return &handle{n.d, n, c, c.failed}, fuse.FOPEN_KEEP_CACHE, fs.OK
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
@@ -422,7 +469,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	}
 	n.d.change(n.path(), n.path(), "", func() error { return os.Remove(path) })
 	c.handles++
-	return inode, &handle{n.d, c, c.failed}, 0, fs.OK
+	return inode, &handle{n.d, inode.Operations().(*node), c, c.failed}, 0, fs.OK
 }
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
@@ -458,6 +505,7 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 }
 
 func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, toName string, flags uint32) syscall.Errno {
+	n.d.tell(Event{Path: filepath.Join(n.Path(nil), name), Renamed: true})
 	n.d.mu.Lock()
 	defer n.d.mu.Unlock()
 	if n.d.dead {
@@ -571,7 +619,10 @@ func (f *folder) Releasedir(ctx context.Context, flags uint32) {
 	f.FileHandle.(fs.FileReleasedirer).Releasedir(ctx, flags)
 }
 
-func (f *folder) Fsyncdir(context.Context, uint32) syscall.Errno { return f.n.d.syncFolder(f.n.path()) }
+func (f *folder) Fsyncdir(context.Context, uint32) syscall.Errno {
+	f.n.d.tell(Event{Path: f.n.Path(nil)})
+	return f.n.d.syncFolder(f.n.path())
+}
 
 func (h *handle) Read(_ context.Context, p []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	h.d.mu.Lock()
@@ -599,6 +650,7 @@ func (h *handle) Write(_ context.Context, p []byte, off int64) (uint32, syscall.
 }
 
 func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
+	h.d.tell(Event{Path: h.n.Path(nil)})
 	h.d.mu.Lock()
 	defer h.d.mu.Unlock()
 	if slow := h.d.slow; slow > 0 {
@@ -633,11 +685,14 @@ func (h *handle) Allocate(_ context.Context, off, size uint64, mode uint32) sysc
 	if h.d.dead {
 		return syscall.EIO
 	}
+	if mode == keepSize|punchHole && off%pageSize == 0 && size%pageSize == 0 {
+		return fs.ToErrno(h.c.punch(int64(off), int64(size)))
+	}
 	if mode != 0 {
 		return syscall.EOPNOTSUPP
 	}
 	// The room is taken at once; how long the file is, a cut may forget.
-	if err := syscall.Fallocate(h.c.fd, 1 /* FALLOC_FL_KEEP_SIZE */, int64(off), int64(size)); err != nil {
+	if err := syscall.Fallocate(h.c.fd, keepSize, int64(off), int64(size)); err != nil {
 		return fs.ToErrno(err)
 	}
 	h.c.reserved = max(h.c.reserved, int64(off+size))

@@ -25,7 +25,7 @@ func (db *DB) spareList() bool {
 	if !db.file.wasUnlisted {
 		db.file.wasUnlisted = true
 		db.opt.Logger.Warn("the data file has many free pages and cannot be compacted: until it is, a start after a crash reads all of it",
-			"used", used, "free_pages", free)
+			"used_bytes", used, "free_bytes", free)
 	}
 	return true
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
@@ -14,19 +15,24 @@ import (
 
 // drainMember is done by the leader.
 func (n *Node) drainMember(ctx context.Context, id string, _ bool) error {
-	if n.isMarked(drainingKey, id) {
+	if !n.isMarked(drainingKey, id) {
+		if !n.anotherCouldLead(ctx, id) {
+			return fault.New(fault.Quorum, "no other member that is not drained itself answers: nobody could take its place")
+		}
+		if err := n.write(ctx, n.mark(drainingKey, id)); err != nil {
+			return err
+		}
+	}
+	if id != n.id.NodeID {
 		return nil
 	}
-	if !n.anotherCouldLead(ctx, id) {
-		return fault.New(fault.Quorum, "no other member that is not drained itself answers: nobody could take its place")
+	// Not done before somebody else leads: the operator is about to stop this member.
+	err := n.stepAside(ctx)
+	if e := (*fault.Error)(nil); errors.As(err, &e) {
+		return fault.New(e.Code, "the member is drained, but still leads: "+e.Message+". It hands over as soon as it can: "+
+			"drain it again to see whether it has, or take it back with `parlor cluster resume`")
 	}
-	if err := n.write(ctx, n.mark(drainingKey, id)); err != nil {
-		return err
-	}
-	if id == n.id.NodeID {
-		return n.stepAside(ctx)
-	}
-	return nil
+	return err
 }
 
 func (n *Node) anotherCouldLead(ctx context.Context, id string) bool {

@@ -16,7 +16,7 @@ import (
 
 // Operation is something that an operator wants done with the group. It can be
 // asked of any member; the leader carries it out. What it refuses changes
-// nothing.
+// nothing; a drain that is only half done says so.
 type Operation struct {
 	Do string `json:"do"` // one of the Do… constants
 	// Member that it is about: node id, the beginning of one that is clear,

@@ -2,11 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/transport"
 )
 
 // ask has a member of the group carry an operation out.
@@ -181,6 +185,41 @@ func TestADrainedMemberDoesNotLeadUntilItIsResumed(t *testing.T) {
 		t.Error("it was told to drain again")
 	}
 	g.wait("it to be used", func() bool { return !m.Draining() })
+}
+
+// unwilling is a network in which nobody hears that he is to lead.
+type unwilling struct {
+	transport.Wire
+	on *atomic.Bool
+}
+
+func (w unwilling) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	if w.on.Load() {
+		return errors.New("lost")
+	}
+	return w.Wire.TimeoutNow(id, target, args, resp)
+}
+
+func TestADrainedLeaderThatCannotHandOverSaysWhatWasDone(t *testing.T) {
+	t.Parallel()
+	var lost atomic.Bool
+	g := form(t, 3, func(o *Options) {
+		o.wire = func(inner transport.Wire) transport.Wire { return unwilling{inner, &lost} }
+	})
+	lost.Store(true)
+	m := g.members[g.leader()]
+	for range 2 { // the second time it is drained already, and no more ready to be stopped
+		err := ask(t, m, DoDrain, m.NodeID())
+		if err == nil && m.raft.State() != raft.Leader {
+			t.Skip("an election has come in between")
+		}
+		if err == nil || !strings.Contains(err.Error(), "is drained, but still leads") || !m.isMarked(drainingKey, m.NodeID()) {
+			t.Fatalf("it says %v", err)
+		}
+	}
+	lost.Store(false)
+	g.wait("it to hand over by itself", func() bool { return !m.IsLeader() })
+	must(t, ask(t, m, DoDrain, m.NodeID()))
 }
 
 func TestTheLastMemberThatIsUsedIsNotDrained(t *testing.T) {

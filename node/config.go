@@ -57,6 +57,9 @@ type Options struct {
 	// Due looks at the state: is there anything for Tick to do now?
 	Due func(tx *keyspace.Tx) bool
 
+	// Reading, if any, is told how far Open is where that takes long: see storage.Options.
+	Reading func(read, size int64) error
+
 	// Drained, if any, is told when an operator wants nobody to use this
 	// member (drain), and when he changed his mind (resume). It must not wait
 	// for the node.

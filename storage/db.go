@@ -79,6 +79,10 @@ type Options struct {
 	// Disk tells the size of the file system that the table is on, and what is
 	// free. nil: it is not known.
 	Disk func() Disk
+	// Reading is told how far Open is, where that has to read all of the data file first
+	// ("Free pages" in DESIGN.md): so many bytes of at most so many, after each request
+	// to the disk. Its error ends Open, and the next one begins again. nil: nothing.
+	Reading func(read, size int64) error
 	// Fatal is called with a storage error: what is in memory and what is on
 	// disk may no longer agree, so the process must end. It may return in
 	// tests; the DB then refuses to go on. nil: log it and exit with code 1.
@@ -286,7 +290,7 @@ func (db *DB) open() error {
 	if err := errors.Join(SyncDir(db.dir), RewriteHead(path)); err != nil {
 		return fmt.Errorf("opening data file %s: %w", path, err)
 	}
-	if err := relist(path, db.opt.Logger, db.crash); err != nil {
+	if err := db.relist(path); err != nil {
 		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
 	f, err := db.openFile(path)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
+	"io"
 	"os"
 	"time"
 
@@ -54,7 +54,7 @@ func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
 // without. That reads all of it, and ErrDamaged says what was wrong with its pages;
 // a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
 // once for each page, keeps all their numbers in a map, and ends the process at damage.
-func relist(path string, log *slog.Logger, crash func(point string)) (err error) {
+func (db *DB) relist(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -65,8 +65,8 @@ func relist(path string, log *slog.Logger, crash func(point string)) (err error)
 		return nil // bbolt tells what is wrong with a head that is not understood
 	}
 	started := time.Now()
-	log.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
-	free, err := findFree(f, m)
+	db.opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
+	free, err := findFree(f, m, db.opt.Reading)
 	if err != nil {
 		return err
 	}
@@ -74,30 +74,35 @@ func relist(path string, log *slog.Logger, crash func(point string)) (err error)
 	if err := writeSynced(f, list, int64(m.pages)*m.pageSize); err != nil {
 		return err
 	}
-	crash("list-appended")
+	db.crash("list-appended")
 	head, at, err := m.next(f, uint64(int64(len(list))/m.pageSize))
 	if err == nil {
 		err = writeSynced(f, head, at)
 	}
 	if err == nil {
-		log.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
+		db.opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
 	}
 	return err
 }
 
 // findFree gives the numbers of the pages that no tree of an unlisted file has, in order.
-func findFree(f *os.File, m boltMeta) (free []uint64, err error) {
+// reading is Options.Reading.
+func findFree(f *os.File, m boltMeta, reading func(read, size int64) error) (free []uint64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 	var damage error
+	file := &followedFile{file: f, size: int64(m.pages) * m.pageSize, tell: reading}
 	r := &fileReader{
-		file: f, last: m, most: sweep{sweepPages, sweepBytes},
+		file: file, last: m, most: sweep{sweepPages, sweepBytes},
 		found: func(err error) bool { damage = err; return false },
 	}
 	if err = r.begin(info.Size()); err == nil {
 		r.tree(subtree{page: m.root}, r.bucket)
+	}
+	if file.ended != nil {
+		return nil, file.ended
 	}
 	if err := cmp.Or(err, damage); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -108,6 +113,27 @@ func findFree(f *os.File, m boltMeta) (free []uint64, err error) {
 		}
 	}
 	return free, nil
+}
+
+// followedFile tells how much of it was read, and fails from when that is refused.
+type followedFile struct {
+	file       io.ReaderAt
+	read, size int64
+	tell       func(read, size int64) error // may be nil
+	ended      error
+}
+
+// ReadAt implements io.ReaderAt, for one goroutine.
+func (f *followedFile) ReadAt(p []byte, at int64) (int, error) {
+	if f.ended != nil {
+		return 0, f.ended
+	}
+	n, err := f.file.ReadAt(p, at)
+	f.read = min(f.read+int64(n), f.size) // some of it is read twice
+	if f.tell != nil {
+		f.ended = f.tell(f.read, f.size)
+	}
+	return n, err
 }
 
 func writeSynced(f *os.File, p []byte, at int64) error {

@@ -196,6 +196,39 @@ func TestAStartAfterACrashFindsTheFreePages(t *testing.T) {
 	}
 }
 
+// A start that was ended has not taken what it had not read yet for free, nor for damaged.
+func TestAStartThatReadsAllTellsHowFarItIsAndCanBeEnded(t *testing.T) {
+	t.Parallel()
+	c := newCrowded(t)
+	c.rewrite()
+	dir, enough := c.crash(), errors.New("enough")
+	for most := 1; ; most++ {
+		told, last := 0, int64(0)
+		db, err := Open(dir, Options{light: true, Logger: c.opt.Logger, Reading: func(read, size int64) error {
+			if told++; told > most || read < last || read > size {
+				t.Errorf("call %d of %d: %d bytes of %d, after %d", told, most, read, size, last)
+			}
+			if last = read; told == most {
+				return enough
+			}
+			return nil
+		}})
+		if err == nil {
+			if used := int64(c.rows) * largeRow; last < used {
+				t.Errorf("it has told of %d bytes, and the rows are %d", last, used)
+			}
+			if err := db.Close(); err != nil {
+				t.Fatal(err)
+			}
+			break
+		}
+		if !errors.Is(err, enough) || errors.Is(err, ErrDamaged) || listed(t, dir) {
+			t.Fatalf("ended at call %d: %v", most, err)
+		}
+	}
+	c.whole(dir)
+}
+
 // freeByBolt counts the free pages that bbolt finds by itself.
 func freeByBolt(t *testing.T, dir string) int {
 	t.Helper()
@@ -232,7 +265,8 @@ func TestTheListThatAStartWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := freeByBolt(t, dir)
-		if err := relist(path, slog.New(slog.DiscardHandler), func(string) {}); err != nil || !listed(t, dir) {
+		quiet := &DB{opt: Options{Logger: slog.New(slog.DiscardHandler)}}
+		if err := quiet.relist(path); err != nil || !listed(t, dir) {
 			t.Fatalf("no list of %d pages: %v", want, err)
 		}
 		if b, err = bbolt.Open(path, 0o600, nil); err != nil {

@@ -233,6 +233,7 @@ func runServe(cmd *cobra.Command, o server.Options, f serveFlags) error {
 	defer signal.Stop(hangups)
 	o.Reload = reloads(ctx, hangups)
 	manager := newServiceManager(os.Getenv, o.Log)
+	o.Starting = manager.starting
 	o.Serving = func(alive func() error) { manager.serving(ctx, alive) }
 	useLargePages(ctx)
 	limitGC()

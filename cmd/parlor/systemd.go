@@ -52,6 +52,15 @@ func (m *serviceManager) send(state string) error {
 // status is a line that systemctl status shows.
 func (m *serviceManager) status(text string) { m.notify("STATUS=" + text) }
 
+// startTime is the unit's TimeoutStartSec.
+const startTime = 15 * time.Minute
+
+// starting says what takes long, and has the time for the start begin anew: one that
+// is ended while it gets on would be begun and ended again for ever.
+func (m *serviceManager) starting(doing string) {
+	m.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=%s", startTime.Microseconds(), doing))
+}
+
 // serving says that the process serves, which it does before it knows a
 // leader: of three machines that start, none can wait for the others. From then
 // on it gives the signs of life that systemd wants, as long as nothing is stuck,

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// TestSystemdIsToldHowTheProcessIs: ready, alive as long as nothing is stuck,
+// TestSystemdIsToldHowTheProcessIs: starting, ready, alive as long as nothing is stuck,
 // stopping.
 func TestSystemdIsToldHowTheProcessIs(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
@@ -44,6 +44,8 @@ func TestSystemdIsToldHowTheProcessIs(t *testing.T) {
 	defer cancel()
 	var stuck atomic.Bool
 	asked := make(chan struct{}, 1000)
+	m.starting("reading")
+	heard("EXTEND_TIMEOUT_USEC=900000000\nSTATUS=reading")
 	m.serving(ctx, func() error {
 		if stuck.Load() {
 			asked <- struct{}{}

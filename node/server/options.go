@@ -72,6 +72,9 @@ type Options struct {
 	Settings  map[string]string
 	// Reload has the certificates of the doors read again. May be nil.
 	Reload <-chan struct{}
+	// Starting, if any, is told now and then what a start is doing that takes
+	// long, for as long as that goes on.
+	Starting func(doing string)
 	// Serving, if any, is called once the doors answer, which is before the
 	// member knows a leader. alive says what is stuck inside the process.
 	Serving func(alive func() error)

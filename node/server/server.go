@@ -17,6 +17,7 @@ import (
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/resp"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/web"
@@ -57,32 +58,53 @@ func Run(ctx context.Context, o Options) error {
 	metrics.ExposeMetadata(true) // the types of metrics, which Prometheus' tools want
 	s := &server{o: o, log: o.Log, metrics: metrics.NewSet(), failed: make(chan error, 2), room: newRoom(mostFiles())}
 
-	// The front doors are opened first: an address in use should be found
-	// before the group hears of us. Nobody is let in yet.
-	httpDoor, err := net.Listen("tcp", o.HTTP)
+	// An address in use is found before anything is begun. But the front doors stay shut
+	// while the data is opened, which may take minutes: a client that is refused tries
+	// another member, one that is let in waits here.
+	doors, err := s.listen()
 	if err != nil {
-		return fmt.Errorf("listening for HTTP: %w", explainPort(err))
-	}
-	defer func() { _ = httpDoor.Close() }()
-	respDoor, err := net.Listen("tcp", o.RESP)
-	if err != nil {
-		return fmt.Errorf("listening for RESP: %w", explainPort(err))
-	}
-	defer func() { _ = respDoor.Close() }()
-
-	files := o.doorFiles()
-	httpDoor, respDoor = s.keepRoom(boundUnsent(httpDoor), files[0]), boundUnsent(respDoor)
-	if httpDoor, err = s.secure(httpDoor, files[0], "http/1.1"); err == nil {
-		respDoor, err = s.secure(respDoor, files[1])
-	}
-	if err != nil {
-		return &fault.Error{Code: fault.Invalid, Message: err.Error()}
-	}
-
-	if err := s.open(httpDoor.Addr().String(), respDoor.Addr().String()); err != nil {
 		return err
 	}
-	return s.run(ctx, httpDoor, respDoor)
+	doors.close()
+	if err := s.open(ctx); err != nil {
+		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			s.log.Info("stopping before the start is done")
+			return nil
+		}
+		return err
+	}
+	return s.run(ctx)
+}
+
+// doors are where browsers and Redis clients come in.
+type doors struct{ http, resp net.Listener }
+
+func (d doors) close() { _, _ = d.http.Close(), d.resp.Close() }
+
+// listen opens the front doors. Nobody is served yet.
+func (s *server) listen() (doors, error) {
+	httpDoor, err := net.Listen("tcp", s.o.HTTP)
+	if err != nil {
+		return doors{}, fmt.Errorf("listening for HTTP: %w", explainPort(err))
+	}
+	respDoor, err := net.Listen("tcp", s.o.RESP)
+	if err != nil {
+		_ = httpDoor.Close()
+		return doors{}, fmt.Errorf("listening for RESP: %w", explainPort(err))
+	}
+	return doors{httpDoor, respDoor}, nil
+}
+
+// guard puts limits and TLS before the doors.
+func (s *server) guard(bare doors) (d doors, err error) {
+	files := s.o.doorFiles()
+	if d.http, err = s.secure(s.keepRoom(boundUnsent(bare.http), files[0]), files[0], "http/1.1"); err == nil {
+		d.resp, err = s.secure(boundUnsent(bare.resp), files[1])
+	}
+	if err != nil {
+		return doors{}, &fault.Error{Code: fault.Invalid, Message: err.Error()}
+	}
+	return d, nil
 }
 
 // keepRoom has no more browsers come in than there is room for. They hear why,
@@ -96,11 +118,11 @@ func (s *server) keepRoom(ln net.Listener, f doorFiles) net.Listener {
 }
 
 // open takes the data folder and makes the parts.
-func (s *server) open(httpAddr, respAddr string) error {
+func (s *server) open(ctx context.Context) error {
 	opts := s.o.memberOptions(Table())
 	opts.Metrics = s.metrics
 	opts.Admin = s.adminHandlers()
-	opts.HTTP, opts.RESP = s.o.publicURL(httpAddr), respAddr
+	opts.Reading = s.reading(ctx)
 	opts.Resume = core.SystemResume{}.Args()
 	opts.Tick = core.SystemTick{Limit: tickLimit}.Args()
 	opts.TickSweeps = tickLimit
@@ -111,6 +133,25 @@ func (s *server) open(httpAddr, respAddr string) error {
 		return err
 	}
 	return nil
+}
+
+// progressEvery is how often a long start says how far it is.
+const progressEvery = 10 * time.Second
+
+// reading follows a start that reads all of the table, and ends it with ctx.
+func (s *server) reading(ctx context.Context) func(read, size int64) error {
+	var said time.Time
+	return func(read, size int64) error {
+		if time.Since(said) >= progressEvery {
+			said = time.Now()
+			doing := fmt.Sprintf("reading the table after a crash: %s of at most %s", folder.SizeText(read), folder.SizeText(size))
+			s.log.Info("starting", "doing", doing)
+			if s.o.Starting != nil {
+				s.o.Starting(doing)
+			}
+		}
+		return ctx.Err()
+	}
 }
 
 // due says whether a tick would do something now.
@@ -127,7 +168,7 @@ func (s *server) due(tx *keyspace.Tx) bool {
 const tickLimit = 1000
 
 // run starts the parts, waits for the end, and stops them.
-func (s *server) run(ctx context.Context, httpDoor, respDoor net.Listener) (err error) {
+func (s *server) run(ctx context.Context) (err error) {
 	// Last, after nobody uses it any more: hand over the leadership, write a
 	// checkpoint, close the files.
 	defer func() {
@@ -135,6 +176,17 @@ func (s *server) run(ctx context.Context, httpDoor, respDoor net.Listener) (err 
 		defer cancel()
 		err = errors.Join(err, s.member.Close(closing))
 	}()
+
+	bare, err := s.listen()
+	if err != nil {
+		return err
+	}
+	defer bare.close()
+	doors, err := s.guard(bare)
+	if err != nil {
+		return err
+	}
+	s.member.Announce(s.o.publicURL(doors.http.Addr().String()), doors.resp.Addr().String())
 
 	// The pipelines run wherever the leader is.
 	s.runPipelines()
@@ -145,11 +197,11 @@ func (s *server) run(ctx context.Context, httpDoor, respDoor net.Listener) (err 
 
 	// From here on the doors answer. Until there is a leader and this member
 	// has caught up, /readyz says no, and writes wait for a while.
-	if err := s.openHTTP(httpDoor); err != nil {
+	if err := s.openHTTP(doors.http); err != nil {
 		return err
 	}
 	defer s.shut("HTTP", s.http.Shutdown)
-	if err := s.openRESP(respDoor); err != nil {
+	if err := s.openRESP(doors.resp); err != nil {
 		return err
 	}
 	defer s.shut("RESP", s.resp.Close)
@@ -160,7 +212,7 @@ func (s *server) run(ctx context.Context, httpDoor, respDoor net.Listener) (err 
 		s.o.Serving(s.member.Alive)
 	}
 
-	if err := s.ready(ctx, httpDoor, respDoor); err != nil {
+	if err := s.ready(ctx, doors); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -198,7 +250,7 @@ func (s *server) watchKeys(ctx context.Context) {
 }
 
 // ready waits until the member is one, and does what is to be done once.
-func (s *server) ready(ctx context.Context, httpDoor, respDoor net.Listener) error {
+func (s *server) ready(ctx context.Context, d doors) error {
 	if err := s.member.WaitReady(ctx); err != nil {
 		return fmt.Errorf("waiting for a leader: %w", err)
 	}
@@ -206,9 +258,10 @@ func (s *server) ready(ctx context.Context, httpDoor, respDoor net.Listener) err
 		return err
 	}
 	s.seeded.Store(true)
-	s.log.Info("ready", "http", httpDoor.Addr().String(), "resp", respDoor.Addr().String(), "cluster", s.member.Cluster())
+	httpAddr, respAddr := d.http.Addr().String(), d.resp.Addr().String()
+	s.log.Info("ready", "http", httpAddr, "resp", respAddr, "cluster", s.member.Cluster())
 	if s.o.Ready != nil {
-		s.o.Ready(httpDoor.Addr().String(), respDoor.Addr().String(), s.setupToken())
+		s.o.Ready(httpAddr, respAddr, s.setupToken())
 	}
 	return nil
 }

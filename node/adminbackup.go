@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -64,15 +65,33 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (m Man
 		return m, "", err
 	}
 	defer resp.Body.Close()
-	to := &sink{w: w}
-	m, sum, err = staging.CopyBackup(to, resp.Body)
-	if to.err != nil {
+	from, to := &source{r: resp.Body}, &sink{w: w}
+	m, sum, err = staging.CopyBackup(to, from)
+	switch {
+	case err == nil:
+		return m, sum, nil
+	case to.err != nil:
 		return m, "", to.err
+	case ctx.Err() != nil:
+		return m, "", fmt.Errorf("the backup was not finished: %w", ctx.Err())
+	case from.err != nil:
+		return m, "", fault.New(fault.Unreachable, fmt.Sprintf("the backup broke off (%v): the node on the data folder %s has ended, or its log says why. Try again, here or on another node", from.err, a.dir))
 	}
-	if err != nil {
-		return m, "", fmt.Errorf("the backup broke off: %w", err)
+	return m, "", fmt.Errorf("checking what the node has sent: %w", err)
+}
+
+// source remembers that it was the reading that failed.
+type source struct {
+	r   io.Reader
+	err error
+}
+
+func (s *source) Read(p []byte) (int, error) {
+	n, err := s.r.Read(p)
+	if err != io.EOF {
+		s.err = cmp.Or(s.err, err)
 	}
-	return m, sum, nil
+	return n, err
 }
 
 // sink remembers that it was the writing that failed.

@@ -383,3 +383,21 @@ func TestABackupWithoutAMajorityMustBeMeant(t *testing.T) {
 		t.Errorf("the stale backup has %q", got)
 	}
 }
+
+// killer ends a member when it is first written to.
+type killer struct{ kill func() }
+
+func (k killer) Write(p []byte) (int, error) {
+	k.kill()
+	return len(p), nil
+}
+
+// An operator who is told of damage would distrust the node's disk.
+func TestANodeThatEndsDuringABackupIsNotTakenForDamaged(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, renewing)
+	m := g.members[0]
+	g.do(m, "SET", "x", strings.Repeat("x", 2*backupBurst))
+	_, _, err := NewAdmin(m.opt.Dir).Backup(t.Context(), killer{sync.OnceFunc(func() { g.kill(0) })}, BackupOptions{Rate: 1000})
+	wantCode(t, err, fault.Unreachable)
+}

@@ -179,7 +179,7 @@ func (s *Server) look(ctx context.Context, read func(tx *keyspace.Tx) (found boo
 	defer cancel()
 	if err := s.node.ReadIndex(ctx); err != nil {
 		if errors.Is(err, command.ErrNoLeader) {
-			err = retryable(codeNoLeader, "no leader: this node cannot find out now whether this exists; try again", time.Second)
+			err = retryable(codeNoLeader, "no leader, or this node is behind: it cannot find out now whether this exists; try again", time.Second)
 		}
 		return false, err
 	}

@@ -60,7 +60,7 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 	}
 	if !o.Stale {
 		if err := n.ReadIndex(ctx); errors.Is(err, command.ErrNoLeader) {
-			return nil, fault.New(fault.NoLeader, "no leader: the backup could lack what others have acknowledged; --stale takes what this node has")
+			return nil, fault.New(fault.NoLeader, "no leader, or this node is behind: the backup could lack what others have acknowledged; --stale takes what this node has")
 		} else if err != nil {
 			return nil, err
 		}

@@ -28,6 +28,7 @@ var errRouteChanged = errors.New("another member leads")
 // until ctx ends. Whenever the way breaks, everything without an outcome goes
 // the new way once more.
 func (n *Node) carry(ctx context.Context) {
+	n.pending.hold() // much may have happened while this member was off
 	for ctx.Err() == nil {
 		r := n.routes.get()
 		n.pending.rewind()
@@ -72,6 +73,8 @@ func (n *Node) carryBy(ctx context.Context, r route) error {
 	}()
 	switch r.leader {
 	case "":
+		alone := time.AfterFunc(n.opt.Timing.Election, n.pending.hold) // the others may have a leader
+		defer alone.Stop()
 		<-ctx.Done()
 		return context.Cause(ctx)
 	case n.id.NodeID:
@@ -86,6 +89,7 @@ func (n *Node) carryHere(ctx context.Context) error {
 	if err := n.clock.await(ctx, n.raft.CurrentTerm()); err != nil {
 		return err
 	}
+	n.pending.doubtful.Store(false)
 	n.inbox.clear()
 	n.accepting.Store(true)
 	err := n.batcher.run(ctx)
@@ -128,6 +132,14 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	w := bufio.NewWriterSize(conn, 2*chunkBytes)
 	var buf []byte
 	for {
+		if n.pending.doubtful.Load() || n.trans.Arriving() != nil {
+			if err := w.Flush(); err != nil {
+				return err
+			}
+			if err := n.holdUntilCurrent(ctx, r.leader); err != nil {
+				return err
+			}
+		}
 		var data []byte
 		items, taken := 0, load{}
 		if n.pending.enoughBeside(chunkShare) {
@@ -152,6 +164,36 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// holdUntilCurrent returns when this member can catch up with the group in the time
+// that a request has. A member learns what became of its requests from its own state
+// machine only. One that is far behind would have them carried out, and then tell
+// each of its clients that nobody knows.
+func (n *Node) holdUntilCurrent(ctx context.Context, leader string) error {
+	n.pending.hold()
+	for {
+		err := n.catchUpInTime(ctx)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err == nil {
+			n.pending.doubtful.Store(false)
+			return nil
+		}
+		n.complain("this member is behind the leader: it refuses writes until it has caught up", leader, err)
+	}
+}
+
+// catchUpInTime is ReadIndex for the member itself, which goes on in quarantine.
+func (n *Node) catchUpInTime(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose)
+	defer cancel()
+	index, err := n.reads.index(ctx)
+	if err != nil {
+		return err
+	}
+	return n.WaitApplied(ctx, index)
 }
 
 // chunkID is the id of a frame with so many requests.

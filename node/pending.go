@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
@@ -31,6 +32,9 @@ type pending struct {
 	// foreign is called when a request of this start has run that this process
 	// knows nothing of.
 	foreign func()
+	// doubtful: this member may be too far behind to hear of outcomes in time, as when
+	// a request that was taken has ended without one. See holdUntilCurrent.
+	doubtful atomic.Bool
 
 	mu      sync.Mutex
 	ring    []slot // of sequence number s: ring[s & (len-1)]
@@ -40,7 +44,7 @@ type pending struct {
 	bytes   int    // of requests without an outcome
 	count   int    // of requests without an outcome
 	closed  bool
-	carried bool          // somebody has come to take requests since the last rewind
+	carried bool          // somebody has come to take requests since the last rewind or hold
 	few     int           // less than so many are not worth taking: see enough
 	arrived chan struct{} // capacity 1: there is something to take
 
@@ -304,6 +308,14 @@ func (p *pending) rewind() {
 	}
 }
 
+// hold says that no requests are to go to another member until this one is known to be current.
+func (p *pending) hold() {
+	p.doubtful.Store(true)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.carried = false
+}
+
 // Done is called by the state machine, in the order of the log, when it has
 // carried out a request of any member.
 func (p *pending) Done(origin [16]byte, boot, seq uint64, r command.Result) {
@@ -399,10 +411,11 @@ func (p *pending) giveUp(c *call) {
 	p.advance()
 }
 
-// outcomeOf is the reason why a request ended without an outcome.
+// outcomeOf is the reason why a request ends without an outcome.
 func (p *pending) outcomeOf(s *slot) error {
 	switch {
 	case s.sent:
+		p.doubtful.Store(true)
 		return command.ErrUnknownOutcome
 	case p.carried && !p.closed: // its turn has not come
 		return command.ErrBusy

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -45,25 +46,25 @@ func (l later) Read(b []byte) (int, error) {
 	return l.Reader.Read(b)
 }
 
-// raft would take no writes until the member has all of the snapshot.
-func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
-	t.Parallel()
+// formWithStalledSnapshot gives a group of which one is being sent a snapshot, until arrive is called.
+func formWithStalledSnapshot(t *testing.T) (g *group, leader, late *Node, arrive func()) {
 	var stuck atomic.Value
 	began, ended := make(chan struct{}, 1), make(chan struct{})
-	g := form(t, 3, func(o *Options) {
+	g = form(t, 3, func(o *Options) {
 		shortLog(o)
 		o.Limits.SegmentBytes = 256 << 10 // what was cut off is in no file any more
 		o.Limits.CheckpointEvery = 50 * time.Millisecond
 		o.wire = func(inner transport.Wire) transport.Wire { return stalled{inner, &stuck, began, ended} }
 	})
-	t.Cleanup(func() { close(ended) }) // before the members stop
+	arrive = sync.OnceFunc(func() { close(ended) })
+	t.Cleanup(arrive) // before the members stop
 	l := g.leader()
 	f := (l + 1) % 3
-	leader, late, dir := g.members[l], g.members[f].NodeID(), g.members[f].opt.Dir
+	leader, id, dir := g.members[l], g.members[f].NodeID(), g.members[f].opt.Dir
 	g.kill(f)
-	stuck.Store(raft.ServerID(late)) // the other one may need a snapshot, too
-	has := leader.raft.LastIndex()   // the member that was killed has no more
-	for i := range 100 {             // more than raft has in memory
+	stuck.Store(raft.ServerID(id)) // the other one may need a snapshot, too
+	has := leader.raft.LastIndex() // the member that was killed has no more
+	for i := range 100 {           // more than raft has in memory
 		g.do(leader, "SET", "x"+strconv.Itoa(i), strings.Repeat("x", 20_000))
 	}
 	for _, m := range g.members { // whoever leads by then
@@ -77,12 +78,19 @@ func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
 	}
 	g.restart(f, dir)
 	<-began
-	if err := leader.TransferLeader(t.Context(), late); err == nil {
+	return g, leader, g.members[f], arrive
+}
+
+// raft would take no writes until the member has all of the snapshot.
+func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
+	t.Parallel()
+	g, leader, late, _ := formWithStalledSnapshot(t)
+	if err := leader.TransferLeader(t.Context(), late.NodeID()); err == nil {
 		t.Fatal("it leads without the state")
 	}
 	g.do(leader, "SET", "y", "after")
 	g.wait("the reason", func() bool { // another one may come first on a slow machine
 		var e *fault.Error
-		return errors.As(leader.TransferLeader(t.Context(), late), &e) && e.Code == fault.Behind
+		return errors.As(leader.TransferLeader(t.Context(), late.NodeID()), &e) && e.Code == fault.Behind
 	})
 }

@@ -267,7 +267,7 @@ func TestReadsThatWaitForTheGroup(t *testing.T) {
 			t.Errorf("waited %d times, want %d", asked, want)
 		}
 		awaitRest(t, srv)
-		if got := c.do("GET", "k"); !strings.HasPrefix(got, "-CLUSTERDOWN no leader: this read") {
+		if got := c.do("GET", "k"); !strings.HasPrefix(got, "-CLUSTERDOWN no leader, or this node is behind: this read") {
 			t.Errorf("a read that nobody confirms is answered %s", got)
 		}
 	}

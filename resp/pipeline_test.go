@@ -361,7 +361,7 @@ func TestAPipelineWithoutALeader(t *testing.T) {
 	store.leaderless.Store(true)
 	c.write(frame("GET", "k") + frame("SET", "k", "v") + frame("PING") + frame("BLPOP", "q", "0") +
 		frame("MULTI") + frame("SET", "k", "v") + frame("EXEC") + frame("GET", "k"))
-	const read, write = "-CLUSTERDOWN no leader: this read", "-CLUSTERDOWN no leader: the group cannot accept writes now, nothing was changed"
+	const read, write = "-CLUSTERDOWN no leader, or this node is behind: this read", "-CLUSTERDOWN no leader, or this node is behind: it cannot accept writes now, nothing was changed"
 	for i, want := range []string{read, write, "+PONG", write, "+OK", "+QUEUED", write, read} {
 		if got := c.read(); !strings.HasPrefix(got, want) {
 			t.Errorf("command %d is answered %s, want %s…", i, got, want)

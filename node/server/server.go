@@ -212,10 +212,7 @@ func (s *server) run(ctx context.Context) (err error) {
 		s.o.Serving(s.member.Alive)
 	}
 
-	if err := s.ready(ctx, doors); err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
+	if err := s.ready(ctx, doors); err != nil && ctx.Err() == nil {
 		return err
 	}
 	select {

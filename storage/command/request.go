@@ -68,9 +68,9 @@ type Result struct {
 // happened, because a client that retries must know.
 var (
 	// ErrNoLeader: nothing was proposed; trying again is safe.
-	ErrNoLeader = Errorf("CLUSTERDOWN", "no leader: the group cannot accept writes now, nothing was changed; try again")
+	ErrNoLeader = Errorf("CLUSTERDOWN", "no leader, or this node is behind: it cannot accept writes now, nothing was changed; try again")
 	// ErrUnconfirmed: ErrNoLeader, said of a read.
-	ErrUnconfirmed = Errorf("CLUSTERDOWN", "no leader: this read cannot be confirmed now; READONLY allows reading this node's own state")
+	ErrUnconfirmed = Errorf("CLUSTERDOWN", "no leader, or this node is behind: this read cannot be confirmed now; READONLY allows reading this node's own state")
 	// ErrUnknownOutcome: proposed, but no answer in time. It may or may not
 	// happen.
 	ErrUnknownOutcome = Errorf("UNKNOWN", "timeout: outcome unknown; the command may have been carried out, read before trying again")

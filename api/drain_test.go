@@ -1,7 +1,9 @@
 package api_test
 
 import (
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/parlorchat/parlor/api"
@@ -24,6 +26,32 @@ func TestADrainedNodeIsUsedAgain(t *testing.T) {
 	if got := visitor.poll("/v1/visitor/sync", page.Epoch, page.Seq, 0.01); got.Reset {
 		t.Errorf("the poll was answered with %+v", got)
 	}
+}
+
+// TestAStaleNodeSendsThoseWhoListenElsewhere: they would wait there, and take it that nothing happens.
+func TestAStaleNodeSendsThoseWhoListenElsewhere(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	var stale atomic.Bool
+	w.serve(w.group.members[0], func(c *api.Config) { c.Stale = stale.Load })
+	visitor, page := w.stranger().at(1).visit("https://shop.example/")
+	phone := visitor.dial("/v1/visitor/socket", "")
+	at := phone.next()
+	answered := visitor.polling("/v1/visitor/sync", at.Epoch, at.Seq)
+	refused := func() bool { return visitor.do("GET", "/v1/visitor/sync", nil).status == 503 }
+
+	stale.Store(true)
+	phone.closedWith(4002)
+	answered()
+	w.servers[1].Drain()
+	w.servers[1].Resume() // which ends the operator's reason only
+	if p := visitor.do("GET", "/v1/visitor/sync", nil).fails(503, "unavailable"); !strings.Contains(p.Detail, "behind the others") {
+		t.Errorf("he is told %q", p.Detail)
+	}
+
+	stale.Store(false)
+	eventually(t, "he is taken in again", func() bool { return !refused() })
+	visitor.dial("/v1/visitor/socket", fmt.Sprintf("?epoch=%s&since=%d", page.Epoch, page.Seq)).next()
 }
 
 // TestReadyzTellsWhatIsMissing: an operator asks why, a load balancer whether

@@ -100,7 +100,7 @@ func (s *Server) readyz(ctx *fasthttp.RequestCtx) {
 
 func (s *Server) isUsed() readiness {
 	r := readiness{name: "takes clients"}
-	if s.isDraining() {
+	if s.drain.has(drained | stopping) { // that it is stale is for the last look to tell
 		r.err = errors.New("this node takes no clients now: it is about to stop, or drained")
 	}
 	return r

@@ -47,6 +47,9 @@ type Config struct {
 	// Ready says at once what is missing before /readyz may say yes; nil:
 	// nothing. What it says nothing of, /readyz asks the node.
 	Ready func() error
+	// Stale says at once whether the node may not hear of events soon, although others do.
+	// Those who listen are sent to another one then; nil: never.
+	Stale func() bool
 	// Leads says whether this node leads, for /readyz?role=leader; nil: never.
 	Leads func() bool
 	// Warnings are what is wrong although clients can be sent here, for
@@ -166,6 +169,9 @@ func New(cfg Config) (*Server, error) {
 	s.gauges()
 	s.background(s.hub.run)
 	s.background(s.presence.run)
+	if cfg.Stale != nil {
+		s.background(s.followStale)
+	}
 	return s, nil
 }
 
@@ -209,8 +215,7 @@ func (s *Server) closeListeners() {
 
 // Shutdown drains, waits for the calls that run, and stops.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.drain.begin(true)
-	s.sockets.goAway(true)
+	s.sendAway(stopping, true)
 	s.closeListeners()
 	err := s.http.ShutdownWithContext(ctx)
 	if errors.Is(err, net.ErrClosed) { // a listener that is closed already

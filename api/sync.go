@@ -88,6 +88,9 @@ func (s *Server) poll(r *receiver, from *position, wait time.Duration) (at posit
 // goingAway refuses a client that is to use another node.
 func (s *Server) goingAway(ctx *fasthttp.RequestCtx) error {
 	ctx.SetConnectionClose()
+	if s.drain.has(stale) { // all nodes may be, for long: then everybody asks this often
+		return retryable(codeUnavailable, "this node reaches no majority, or is behind the others; use another one", 3*time.Second)
+	}
 	return retryable(codeUnavailable, "this node takes no clients now; use another one", time.Second)
 }
 

@@ -73,8 +73,6 @@ func (n *Node) carryBy(ctx context.Context, r route) error {
 	}()
 	switch r.leader {
 	case "":
-		alone := time.AfterFunc(n.opt.Timing.Election, n.pending.hold) // the others may have a leader
-		defer alone.Stop()
 		<-ctx.Done()
 		return context.Cause(ctx)
 	case n.id.NodeID:
@@ -136,7 +134,7 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 			if err := w.Flush(); err != nil {
 				return err
 			}
-			if err := n.holdUntilCurrent(ctx, r.leader); err != nil {
+			if err := n.holdUntilCurrent(ctx); err != nil {
 				return err
 			}
 		}
@@ -164,36 +162,6 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// holdUntilCurrent returns when this member can catch up with the group in the time
-// that a request has. A member learns what became of its requests from its own state
-// machine only. One that is far behind would have them carried out, and then tell
-// each of its clients that nobody knows.
-func (n *Node) holdUntilCurrent(ctx context.Context, leader string) error {
-	n.pending.hold()
-	for {
-		err := n.catchUpInTime(ctx)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err == nil {
-			n.pending.doubtful.Store(false)
-			return nil
-		}
-		n.complain("this member is behind the leader: it refuses writes until it has caught up", leader, err)
-	}
-}
-
-// catchUpInTime is ReadIndex for the member itself, which goes on in quarantine.
-func (n *Node) catchUpInTime(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose)
-	defer cancel()
-	index, err := n.reads.index(ctx)
-	if err != nil {
-		return err
-	}
-	return n.WaitApplied(ctx, index)
 }
 
 // chunkID is the id of a frame with so many requests.

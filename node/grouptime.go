@@ -11,9 +11,6 @@ import (
 // have set. Where nobody knows the time, because all have just been started,
 // the machines' clocks are asked, and the middle one counts.
 
-// hearingTime is between two times that a member asks the leader for the time.
-const hearingTime = 5 * time.Second
-
 // askForTime bounds how long a new leader waits for the others to say what
 // time it is. It asks only if it was just started.
 const askForTime = 500 * time.Millisecond
@@ -110,22 +107,4 @@ func (n *Node) askTime() []toldTime {
 		told[i] = t.after(time.Since(received[i]))
 	}
 	return told
-}
-
-// hearing has this member know the group's time while it lives.
-func (n *Node) hearing(ctx context.Context) {
-	for {
-		r := n.routes.get()
-		if r.leader != "" {
-			asking, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose)
-			_, _ = n.reads.index(asking) // who confirms an index says what time it is
-			cancel()
-		}
-		select {
-		case <-r.changed:
-		case <-time.After(hearingTime):
-		case <-ctx.Done():
-			return
-		}
-	}
 }

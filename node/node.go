@@ -60,6 +60,7 @@ type Node struct {
 	complaints       *recentTexts
 	accepting        atomic.Bool  // the batcher takes what followers send
 	expelled         atomic.Bool  // removed from the group
+	stale            atomic.Bool  // it does not keep up with the group
 	draining         atomic.Bool  // an operator wants nobody to use it
 	checkpointed     atomic.Int64 // when, Unix nanoseconds
 	checkpointFailed atomic.Bool  // the last one that was tried
@@ -262,7 +263,7 @@ func (n *Node) start(context.Context) error {
 	n.background(func() { n.carry(n.ctx) })
 	n.background(func() { n.expiring(n.ctx) })
 	n.background(func() { n.pending.tellAll() })
-	n.background(func() { n.hearing(n.ctx) })
+	n.background(func() { n.keepingUp(n.ctx) })
 	n.background(func() { n.reads.serve(n.ctx) })
 	n.background(func() { n.tellReaders() })
 	n.background(func() { n.leaderRound.serve(n.ctx) })

@@ -41,6 +41,7 @@ type fakeStore struct {
 	proposeErr  error
 	readErr     error
 	leaderless  atomic.Bool
+	stale       atomic.Bool
 	follower    bool                          // it must ask a leader whether it is current
 	asked       atomic.Int64                  // how often it has
 	refuse      func(args command.Args) error // of a request whose first command it is
@@ -117,6 +118,8 @@ func (f *fakeStore) CatchUp(limit time.Duration, done func(error), after func())
 	}()
 	return cancel
 }
+
+func (f *fakeStore) Stale() bool { return f.stale.Load() }
 
 func (f *fakeStore) Leader() string {
 	if f.leaderless.Load() {

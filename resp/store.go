@@ -28,6 +28,8 @@ type Store interface {
 	// Leader is who leads the group as far as this node knows; empty: nobody does,
 	// and Propose and ReadIndex wait.
 	Leader() string
+	// Stale says whether others may know of changes that this node will not hear of soon.
+	Stale() bool
 	// Current says whether ReadIndex would return at once.
 	Current() bool
 	// CatchUp is ReadIndex for who does not wait: done is called with its error,

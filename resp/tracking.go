@@ -26,7 +26,7 @@ const (
 	allHeldKeys = 2 * heldKeys
 	// settleLimit is how long an answer waits at most for others to be told.
 	settleLimit = 100 * time.Millisecond
-	// deafLimit is how often the housekeeper finds no leader until this node may have
+	// deafLimit is how often the housekeeper finds no leader, or this node stale, until it may have
 	// been cut off from a group that goes on.
 	deafLimit = 3
 )
@@ -272,12 +272,12 @@ func (t *tracking) tellEverything() {
 	}
 }
 
-// watchLeader is told once in a while whether somebody leads the group. Without a leader
-// this node hears of no change, and others may make some: what clients have cached is not
+// watchGroup is told once in a while whether this node has a leader and keeps up with him. If not,
+// it hears of no change, and others may make some: what clients have cached is not
 // known to be true any more. They are told so once, and find out that nothing can be
 // confirmed here when they read again.
-func (t *tracking) watchLeader(led bool) {
-	if led || !t.some.Load() {
+func (t *tracking) watchGroup(hears bool) {
+	if hears || !t.some.Load() {
 		t.deaf = 0
 		return
 	}

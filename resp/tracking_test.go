@@ -90,21 +90,27 @@ func TestCachedKeysOnAGroup(t *testing.T) {
 	}
 }
 
-// A node that is cut off from the others hears of no change. Who caches what he has read
+// A node that is cut off from the others, or far behind them, hears of no change. Who caches what he has read
 // there is told to forget it, once.
 func TestACacheAtANodeThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	store := newFakeStore()
-	srv := startServer(t, Config{}, store)
-	cache := dial(t, srv.Addr())
-	cache.do("HELLO", "3")
-	cache.want("+OK", "CLIENT", "TRACKING", "ON")
-	cache.want("null", "GET", "k")
-	store.leaderless.Store(true)
-	if got := cache.read(); got != `>["invalidate" null]` {
-		t.Errorf("the program was told %s", got)
+	alone, behind := newFakeStore(), newFakeStore()
+	var caches []*testClient
+	for _, store := range []*fakeStore{alone, behind} {
+		cache := dial(t, startServer(t, Config{}, store).Addr())
+		cache.do("HELLO", "3")
+		cache.want("+OK", "CLIENT", "TRACKING", "ON")
+		cache.want("null", "GET", "k")
+		caches = append(caches, cache)
 	}
-	cache.want("+PONG", "PING")
+	alone.leaderless.Store(true)
+	behind.stale.Store(true)
+	for _, cache := range caches {
+		if got := cache.read(); got != `>["invalidate" null]` {
+			t.Errorf("the program was told %s", got)
+		}
+		cache.want("+PONG", "PING")
+	}
 }
 
 // A program writes by one connection and caches by another one of the same

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fasthttp/websocket"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -87,4 +89,40 @@ func TestWorkersWithoutAMajority(t *testing.T) {
 	if p, err := client.XPending(ctx, "events", "g").Result(); err != nil || p.Count != 0 {
 		t.Errorf("the group has pending entries: %+v, %v", p, err)
 	}
+}
+
+// A node that hears nothing of the others cannot know whether they go on without it. A visitor
+// who waits there for an answer is told to go elsewhere, and may come back when they are there again.
+func TestAVisitorIsNotLeftWaitingAtANodeThatIsAlone(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, demoSite())
+	left, others := g.members[0], g.members[1:]
+	ann := newPerson(t, "Ann", []string{left.http})
+	var visit struct {
+		Token, Epoch string
+		Seq          uint64
+	}
+	ann.call("POST", "/v1/visitor/page", map[string]string{"site": "demo", "url": "https://shop.example/"}, &visit)
+	ann.token, ann.epoch, ann.since = visit.Token, visit.Epoch, visit.Seq
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- ann.follow(ctx, left.http, "/v1/visitor/socket") }()
+	eventually(t, "she listens", func() bool { return gauges(ctx, left)["parlor_http_sockets"] == 1 })
+
+	for _, m := range others {
+		if err := m.kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := <-ended; !websocket.IsCloseError(err, 4002) {
+		t.Fatalf("her socket ends with %v", err)
+	}
+	poll := func() error { return ann.once(t.Context(), left.http, "GET", "/v1/visitor/sync", nil, nil) }
+	if p := (*problem)(nil); !errors.As(poll(), &p) || p.Status != 503 {
+		t.Errorf("a long-poll is answered %v", p)
+	}
+
+	g.mustStart(t, others[0])
+	eventually(t, "she is taken in again", func() bool { return poll() == nil })
 }

@@ -294,7 +294,7 @@ func (s *server) openHTTP(door net.Listener) error {
 	config := api.Config{
 		Node: s.member, Files: files, Log: s.log, Metrics: s.metrics, Version: s.o.Version,
 		Demo: s.o.Demo, Hosts: s.hosts, TrustedProxies: s.o.TrustedProxies, Ready: s.unready,
-		Leads: s.member.IsLeader, Alive: s.member.Alive, Warnings: s.warnings,
+		Stale: s.member.Stale, Leads: s.member.IsLeader, Alive: s.member.Alive, Warnings: s.warnings,
 	}
 	if s.o.NoRateLimits {
 		config.Limits = &api.Limits{}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -48,20 +49,40 @@ func TestAMemberThatIsBeingSentTheTableHasNoWritesCarriedOut(t *testing.T) {
 	refusesWrites(t, g, late, arrive)
 }
 
-func TestAMemberThatFallsBehindHasNoMoreWritesCarriedOut(t *testing.T) {
-	t.Parallel()
+// formWithDeafMember gives a group of which one hears heartbeats and no entries, and lacks one, until mend is called.
+func formWithDeafMember(t *testing.T, propose time.Duration) (g *group, deaf *Node, mend func()) {
 	var away island
-	g := form(t, 3, func(o *Options) {
+	g = form(t, 3, func(o *Options) {
+		o.Timing.Propose = propose
 		o.wire = func(inner transport.Wire) transport.Wire { return ferry{inner, &away} }
 	})
-	m := g.members[g.follower()]
-	g.do(m, "SET", "x", "1")
+	deaf = g.members[g.follower()]
+	g.wait("a write", func() bool { return incrBriefly(t, deaf, "x") == nil })
 	away.mu.Lock()
-	away.members = map[raft.ServerID]bool{raft.ServerID(m.NodeID()): true}
+	away.members = map[raft.ServerID]bool{raft.ServerID(deaf.NodeID()): true}
 	away.mu.Unlock()
 	away.lose(votes, entries)
-	g.do(g.members[g.leader()], "SET", "x", "2")
+	g.wait("a write of the others", func() bool { return incrBriefly(t, g.members[g.leader()], "x") == nil })
+	return g, deaf, func() { away.lose(0, 0) }
+}
 
+func TestAMemberThatFallsBehindHasNoMoreWritesCarriedOut(t *testing.T) {
+	t.Parallel()
+	g, m, mend := formWithDeafMember(t, 0)
 	g.wait("a write to show it", func() bool { return !errors.Is(incrBriefly(t, m, "first"), command.ErrBusy) })
-	refusesWrites(t, g, m, func() { away.lose(0, 0) })
+	refusesWrites(t, g, m, mend)
+}
+
+// Nobody asks it anything, and it knows its leader.
+func TestAMemberFindsOutByItselfThatItIsStale(t *testing.T) {
+	t.Parallel()
+	g, m, mend := formWithDeafMember(t, slowness*time.Second)
+	g.wait("it alone to be stale", func() bool {
+		return m.Stale() && !slices.ContainsFunc(g.others(m), (*Node).Stale)
+	})
+	if err := incrBriefly(t, m, "n"); errors.Is(err, command.ErrUnknownOutcome) {
+		t.Error("the first write there is sent")
+	}
+	mend()
+	g.wait("it to catch up", func() bool { return !m.Stale() })
 }

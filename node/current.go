@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"time"
+)
+
+// A member that is cut off from the others, or far behind them, looks well to its
+// clients: who waits there for news hears none, and who writes there has it carried out
+// and is never told. So a member finds out by itself whether it keeps up: it does if it
+// can answer a read in the time that a request has.
+
+// Stale says whether the others may know what this member will not hear of soon: it has
+// not been able to catch up for Timing.Propose, or is in quarantine. Who listens to it
+// should go to another one. A member that is cut off says so within one and a half times that.
+func (n *Node) Stale() bool { return n.stale.Load() || n.serves() != nil }
+
+// keepingUp finds out until ctx ends. It is how the member knows the group's time, too:
+// who confirms an index says what time it is.
+func (n *Node) keepingUp(ctx context.Context) {
+	for {
+		r := n.routes.get()
+		err := n.catchUpInTime(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		n.setStale(err != nil && len(n.servers()) != 1) // the only one is merely slow
+		if err != nil {
+			continue
+		}
+		select {
+		case <-r.changed:
+		case <-time.After(n.opt.Timing.Propose / 2):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (n *Node) setStale(stale bool) {
+	if stale {
+		n.pending.doubtful.Store(true)
+	}
+	switch was := n.stale.Swap(stale); {
+	case stale && !was:
+		n.log.Warn("this member reaches no majority, or is far behind: until it has caught up it refuses writes, and sends those who listen elsewhere")
+	case was && !stale:
+		n.log.Info("this member has caught up")
+	}
+}
+
+// holdUntilCurrent keeps this member's requests from the leader until it keeps up: it
+// learns what became of them from its own state machine only.
+func (n *Node) holdUntilCurrent(ctx context.Context) error {
+	n.pending.hold()
+	for n.catchUpInTime(ctx) != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	n.pending.doubtful.Store(false)
+	return nil
+}
+
+// catchUpInTime is ReadIndex for the member itself, which goes on in quarantine. It fails
+// when ctx ends, or Timing.Propose has passed.
+func (n *Node) catchUpInTime(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose)
+	defer cancel()
+	index, err := n.reads.index(ctx)
+	if err != nil {
+		return err
+	}
+	return n.WaitApplied(ctx, index)
+}

@@ -29,6 +29,8 @@ var breaks = map[string]patch{
 		"_, err = f.WriteAt(b[from:], int64(from))\n", ""},
 	"missed": {"who may have missed messages stays connected", "resp/pubsub_others.go",
 		"if n := s.pubsub.disconnect(messages); n > 0 {", "if n := 0; messages != nil && n > 0 {"},
+	"silence": {"a node that is cut off keeps those who listen", "api/drain.go",
+		"s.sendAway(stale, s.cfg.Stale())", "s.sendAway(stale, false)"},
 	"capacity": {"a transfer does not look whether the agent has room", "core/chat_transfer.go",
 		"case !a.eligible():", "case false:"},
 }

@@ -26,6 +26,7 @@ type cache struct {
 	client
 	node  int
 	known map[string]string
+	heard time.Time // last
 }
 
 func (c *caches) step(w *worker) {
@@ -69,10 +70,23 @@ func (c *cache) get(key string) (value string, err error) {
 			return "", err
 		}
 	}
+	if time.Since(c.heard) > patience { // as Redis asks of its clients: a node that stands still tells nothing
+		if _, err := c.ask("PING"); err != nil {
+			return "", err
+		}
+	}
 	if value, ok := c.known[key]; ok {
 		return value, nil
 	}
-	if err := c.send([]string{"GET", key}); err != nil {
+	if value, err = c.ask("GET", key); err == nil {
+		c.known[key] = value
+	}
+	return value, err
+}
+
+// ask gives the reply to a command.
+func (c *cache) ask(command ...string) (string, error) {
+	if err := c.send(command); err != nil {
 		return "", err
 	}
 	for {
@@ -83,7 +97,6 @@ func (c *cache) get(key string) (value string, err error) {
 			return "", err
 		}
 		if _, ok := reply.(push); !ok {
-			c.known[key] = text(reply)
 			return text(reply), nil
 		}
 	}
@@ -93,6 +106,7 @@ func (c *cache) get(key string) (value string, err error) {
 func (c *cache) next() (any, error) {
 	_ = c.conn.SetReadDeadline(time.Now().Add(patience))
 	reply, err := readReply(c.r)
+	c.heard = time.Now()
 	told, ok := reply.(push)
 	if err != nil || !ok {
 		return reply, err

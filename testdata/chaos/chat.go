@@ -14,7 +14,8 @@ import (
 
 // chats are visitors and agents of a site of their own, as their browsers call
 // the server: visitors ask for chats, talk, and leave; agents, each with room
-// for a few, follow their events, answer, hand over and end.
+// for a few, follow their events, answer, hand over and end. And at each node
+// somebody looks on, who sends nothing and so would not notice that it is cut off.
 type chats struct {
 	site   string
 	agents []string
@@ -27,11 +28,16 @@ const (
 
 func (c *chats) name() string { return "chat" }
 
+func (c *chats) onlooker() string { return c.site + "-o" }
+
 // person is what a worker is here.
 type person struct {
 	agent string // login, or "" for a visitor
 	token string
 	chat  string // a visitor's
+
+	looksOn bool
+	node    int // at which he does
 
 	// An agent's place in the events, and what he knows to be his.
 	epoch string
@@ -50,10 +56,14 @@ func (c *chats) prepare(workers []*worker) error {
 		commands = append(commands, []string{"AGENT.CREATE", c.agents[i], c.site, "PASSWORD", password,
 			"ROLE", "admin", "MAX-CHATS", fmt.Sprint(room), "DEPARTMENTS", c.site + "-d"})
 	}
+	commands = append(commands, []string{"AGENT.CREATE", c.onlooker(), c.site, "PASSWORD", password, "ROLE", "admin"})
 	for i, w := range workers {
 		p := &person{mine: map[string]bool{}}
-		if i < len(c.agents) {
+		switch node := i - len(c.agents); {
+		case node < 0:
 			p.agent = c.agents[i]
+		case node < len(w.nodes):
+			p.agent, p.looksOn, p.node = c.onlooker(), true, node
 		}
 		w.mine = p
 	}
@@ -143,6 +153,11 @@ func exchange(method, url, token string, body any) ([]byte, outcome, error) {
 func (c *chats) step(w *worker) {
 	p := w.mine.(*person)
 	switch {
+	case p.looksOn && p.token == "":
+		c.arrive(w, p)
+	case p.looksOn:
+		w.at = p.node
+		c.follow(w, p)
 	case w.rng.IntN(15) == 0:
 		c.look(w)
 	case p.text != "":
@@ -257,7 +272,7 @@ func (c *chats) serve(w *worker, p *person) {
 	}
 }
 
-// arrive logs an agent in and puts him online.
+// arrive logs an agent in and puts him online, unless he only looks on.
 func (c *chats) arrive(w *worker, p *person) {
 	var session struct {
 		Token string `json:"token"`
@@ -272,7 +287,7 @@ func (c *chats) arrive(w *worker, p *person) {
 	if o := w.web(op{}, http.MethodGet, "/v1/me", session.Token, nil, &me); o.How != done {
 		return
 	}
-	if o := w.web(op{}, http.MethodPut, "/v1/me/status", session.Token, map[string]string{"status": "online"}, nil); o.How != done {
+	if !p.looksOn && w.web(op{}, http.MethodPut, "/v1/me/status", session.Token, map[string]string{"status": "online"}, nil).How != done {
 		return
 	}
 	p.token, p.epoch, p.since = session.Token, me.Epoch, me.Seq

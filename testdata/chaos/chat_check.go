@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 func (c *chats) check(ops []op) (string, error) {
@@ -30,10 +32,13 @@ func (c *chats) check(ops []op) (string, error) {
 			return "", violation(nil, "%s has other events than the first node", node)
 		}
 	}
-	for _, a := range c.agents {
+	for _, a := range append(slices.Clone(c.agents), c.onlooker()) {
 		if err := checkFollowing(keys[a]); err != nil {
 			return "", err
 		}
+	}
+	if err := checkSilence(keys[c.onlooker()]); err != nil {
+		return "", err
 	}
 	acked, talks := 0, 0
 	for key, of := range keys {
@@ -154,6 +159,41 @@ func checkFollowing(ops []op) error {
 		}
 		if text(o.Out[0]) != strconv.FormatUint(at, 10) {
 			return violation(ops[max(0, i-1):i+1], "an agent's sync ended at %v with event %d", o.Out[0], at)
+		}
+	}
+	return nil
+}
+
+const (
+	// silence is for how long a node may answer that there is nothing new, when another has told of something.
+	silence = 20 * time.Second
+	// standstill is from when on a poll of a second has shown its client that the node does not run.
+	standstill = 3 * time.Second
+)
+
+// checkSilence judges the polls of those who stay at a node each: one that does not hear of events has to say so.
+func checkSilence(polls []op) error {
+	seq := func(o op) uint64 {
+		n, _ := strconv.ParseUint(text(o.Out[0]), 10, 64)
+		return n
+	}
+	type wait struct {
+		op
+		newest uint64 // that anybody had been told of
+	}
+	slices.SortStableFunc(polls, func(a, b op) int { return cmp.Compare(a.Return, b.Return) })
+	var newest uint64
+	awaited := map[string]wait{} // by node, since it has answered without a break
+	for _, o := range polls {
+		if o.How != done || o.Return-o.Call > int64(standstill) {
+			delete(awaited, o.Node)
+			continue
+		}
+		newest = max(newest, seq(o))
+		if since, waits := awaited[o.Node]; !waits || seq(o) >= since.newest {
+			awaited[o.Node] = wait{o, newest}
+		} else if long := time.Duration(o.Return - since.Return); long > silence {
+			return violation([]op{since.op, o}, "%s has kept somebody waiting for event %d for %s, without a word", o.Node, since.newest, long.Round(time.Second))
 		}
 	}
 	return nil

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // said is a message that was acknowledged; store is what CHAT.MESSAGES gives.
@@ -87,5 +89,35 @@ func found(t *testing.T, err error, want string) {
 		t.Errorf("nothing was found, want %q", want)
 	case want != "" && !strings.Contains(err.Error(), want):
 		t.Errorf("found %q, want %q", err, want)
+	}
+}
+
+func TestSilenceIsChecked(t *testing.T) {
+	const sec = int64(time.Second)
+	// polls has a node answer each second with the last event that it knows.
+	polls := func(node string, from, to int64, knows func(at int64) int64) (ops []op) {
+		for at := from; at < to; at++ {
+			o := did(at*sec, at*sec+1, "follow", "", strconv.FormatInt(knows(at), 10))
+			o.Node = node
+			ops = append(ops, o)
+		}
+		return ops
+	}
+	all, until5 := func(at int64) int64 { return at }, func(at int64) int64 { return min(at, 5) }
+	refusal := never(20*sec, unknown, "follow", "")
+	refusal.Node = "n2"
+	for _, c := range []struct {
+		name string
+		ops  []op
+		want string
+	}{
+		{"a little behind", polls("n2", 0, 60, func(at int64) int64 { return max(at-3, 0) }), ""},
+		{"cut off, and says so", append(polls("n2", 0, 20, until5), refusal), ""},
+		{"back after a refusal", slices.Concat(polls("n2", 0, 20, until5), []op{refusal}, polls("n2", 40, 50, until5)), ""},
+		{"cut off, and keeps him", polls("n2", 0, 60, until5), "n2 has kept somebody waiting for event 6"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			found(t, checkSilence(append(polls("n1", 0, 60, all), c.ops...)), c.want)
+		})
 	}
 }

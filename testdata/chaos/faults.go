@@ -62,9 +62,9 @@ func checkKinds(only string) error {
 	return nil
 }
 
-// plan makes the faults of a round, of some kinds or of all. It depends on
-// nothing else but the seed.
-func plan(seed uint64, length time.Duration, only string) []fault {
+// plan makes the faults of a round, of some kinds or of all. One in so many is
+// long: it outlasts the program's timeouts and leases. It depends on nothing else but the seed.
+func plan(seed uint64, length time.Duration, only string, long int) []fault {
 	rng := rand.New(rand.NewPCG(seed, 0x6368616f73))
 	kinds := slices.Clone(kinds)
 	if only != "" {
@@ -83,6 +83,9 @@ func plan(seed uint64, length time.Duration, only string) []fault {
 		f := fault{At: at, Lasts: between(300, 7000), Target: rng.IntN(5) - 2, Other: rng.IntN(2), Delay: between(10, 250), Reset: rng.IntN(2) == 0, Step: steps[rng.IntN(len(steps))], Operation: rng.IntN(len(operations))}
 		if f.Target < 0 {
 			f.Target = leads // two times in five
+		}
+		if long > 0 && rng.IntN(long) == 0 {
+			f.Lasts = between(12_000, 45_000)
 		}
 		n := rng.IntN(total)
 		for _, k := range kinds {

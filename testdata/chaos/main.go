@@ -30,6 +30,7 @@ type options struct {
 	round       time.Duration // of faults in one round
 	seed        uint64
 	clients     int // of each workload
+	long        int // one in so many faults
 	pace        time.Duration
 	calm, steps bool
 	source, net string
@@ -47,6 +48,7 @@ func main() {
 	flag.StringVar(&o.broken, "break", "", "build a program without the cure of a known fault: a violation must be found (breaks.go has the names)")
 	flag.StringVar(&o.log, "log", "auto", "short: the program keeps little log and writes checkpoints all the time; whole: as it is; auto: either by the seed")
 	flag.StringVar(&o.only, "only", "", "the faults to let happen, with commas between; default: all")
+	flag.IntVar(&o.long, "long", 12, "one in so many faults lasts 12 to 45 s instead of up to 7; 0: none")
 	flag.Float64Var(&minutes, "minutes", 5, "how long; the round that runs then is finished")
 	flag.DurationVar(&o.round, "round", time.Minute, "how long faults happen before everything is mended and checked")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "of the faults and of what clients do; round n of a run has the seed plus n")
@@ -109,7 +111,7 @@ func run(o options) (err error) {
 		if err == nil && !keep {
 			err = os.RemoveAll(o.out)
 		} else if err != nil {
-			err = fmt.Errorf("%w\nto repeat the faults: -seed %d -round %s -net %s -disks %s", err, o.seed, o.round, o.net, o.disks)
+			err = fmt.Errorf("%w\nto repeat the faults: -seed %d -round %s -long %d -net %s -disks %s", err, o.seed, o.round, o.long, o.net, o.disks)
 		}
 	}()
 	t := &timeline{}
@@ -183,7 +185,7 @@ type player struct {
 func (b *battery) round(ctx context.Context, n uint64) error {
 	seed := b.seed + n
 	prefix := fmt.Sprintf("chaos:%d", n)
-	faults := plan(seed, b.options.round, b.only)
+	faults := plan(seed, b.options.round, b.only, b.long)
 	if b.calm {
 		faults = nil
 	}
@@ -263,11 +265,12 @@ func (b *battery) players(seed uint64, prefix string, n uint64) ([]*player, erro
 		for k := range b.clients {
 			p.workers = append(p.workers, newWorker(&b.ids, seed+uint64(1000*i+k), b.group.machines, p.history, b.pace))
 		}
+		p.workers[0].bePatient()
 		players = append(players, p)
 	}
 	talk := &chats{site: fmt.Sprintf("shop%d", n)}
 	p := &player{workload: talk, history: &history{}}
-	for k := range b.clients + 6 { // three of them are agents
+	for k := range b.clients + 9 { // three of them are agents, and three look on
 		p.workers = append(p.workers, newWorker(&b.ids, seed+uint64(9000+k), b.group.machines, p.history, 2*b.pace))
 	}
 	if err := talk.prepare(p.workers); err != nil {

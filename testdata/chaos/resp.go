@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,8 +21,8 @@ const (
 	unknown outcome = "unknown" // it may have been carried out, or be so later, or never
 )
 
-// patience is how long a client waits for an answer.
-const patience = 4 * time.Second
+// patience is how long a client waits for an answer. Some wait longer than the nodes do for each other.
+const patience, longPatience = 4 * time.Second, 12 * time.Second
 
 // serverError is an error reply.
 type serverError string
@@ -34,7 +35,8 @@ type client struct {
 	addr   string
 	conn   net.Conn
 	r      *bufio.Reader
-	pinned bool // the next call is on the same connection, or not made
+	pinned bool          // the next call is on the same connection, or not made
+	waits  time.Duration // for a call; 0: patience
 }
 
 // respPassword is what the nodes want to hear from clients.
@@ -56,7 +58,7 @@ func (c *client) call(commands ...[]string) (replies []any, how outcome, err err
 			c.close()
 		}
 	}()
-	_ = c.conn.SetDeadline(time.Now().Add(patience))
+	_ = c.conn.SetDeadline(time.Now().Add(cmp.Or(c.waits, patience)))
 	if err := c.send(commands...); err != nil {
 		return nil, unknown, err
 	}

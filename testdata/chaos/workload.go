@@ -50,6 +50,13 @@ func newWorker(ids *atomic.Int64, seed uint64, nodes []*machine, h *history, pac
 	return w
 }
 
+// bePatient has the worker wait until a node gives up: only so is he told that nothing was done.
+func (w *worker) bePatient() {
+	for _, c := range w.conns {
+		c.waits = longPatience
+	}
+}
+
 // unique gives a value that nobody sends twice.
 func (w *worker) unique() string {
 	w.sent++

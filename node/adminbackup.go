@@ -74,13 +74,13 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (m Man
 		return m, "", to.err
 	case ctx.Err() != nil:
 		return m, "", fmt.Errorf("the backup was not finished: %w", ctx.Err())
-	case from.err != nil:
+	case from.err != nil && from.err != io.EOF:
 		return m, "", fault.New(fault.Unreachable, fmt.Sprintf("the backup broke off (%v): the node on the data folder %s has ended, or its log says why. Try again, here or on another node", from.err, a.dir))
 	}
 	return m, "", fmt.Errorf("checking what the node has sent: %w", err)
 }
 
-// source remembers that it was the reading that failed.
+// source remembers how the reading has ended, if it has.
 type source struct {
 	r   io.Reader
 	err error
@@ -88,9 +88,7 @@ type source struct {
 
 func (s *source) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
-	if err != io.EOF {
-		s.err = cmp.Or(s.err, err)
-	}
+	s.err = cmp.Or(s.err, err)
 	return n, err
 }
 

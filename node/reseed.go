@@ -147,21 +147,36 @@ func (n *Node) fetchTable(ctx context.Context, id, addr string) (in *storage.Inc
 	from = link.PeerID(conn.ConnectionState())
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := json.NewEncoder(conn).Encode(seedRequest{Least: least}); err != nil {
-		return nil, from, fmt.Errorf("asking %s for its state: %w", from, err)
+	in, err = n.askForTable(conn, from, least)
+	return in, from, err
+}
+
+// askForTable is fetchTable on a line to a member. UNREACHABLE says that the line has ended.
+func (n *Node) askForTable(line io.ReadWriter, member string, least uint64) (*storage.Incoming, error) {
+	brokeOff := func(err error) error {
+		return fault.New(fault.Unreachable, fmt.Sprintf("the state of %s has not arrived (%v), and this node's is as it was: try again", member, err))
 	}
-	r := bufio.NewReaderSize(conn, 256<<10)
+	r := bufio.NewReaderSize(line, 256<<10)
 	var answer seedAnswer
+	if err := json.NewEncoder(line).Encode(seedRequest{Least: least}); err != nil {
+		return nil, brokeOff(err)
+	}
 	if err := readLine(r, &answer); err != nil {
-		return nil, from, fmt.Errorf("asking %s for its state: %w", from, err)
+		return nil, brokeOff(err)
 	}
 	if answer.Error != nil {
-		return nil, from, answer.Error
+		return nil, answer.Error
 	}
-	if in, err = n.db.ReceiveAll(io.LimitReader(r, answer.Size)); err != nil {
-		return nil, from, fmt.Errorf("receiving the state of %s: %w", from, err)
+	from := &source{r: r}
+	table := &io.LimitedReader{R: from, N: answer.Size}
+	in, err := n.db.ReceiveAll(table)
+	switch {
+	case err == nil:
+		return in, nil
+	case from.err != nil && table.N > 0:
+		return nil, brokeOff(from.err)
 	}
-	return in, from, nil
+	return nil, fmt.Errorf("receiving the state of %s: %w", member, err)
 }
 
 func readLine(r *bufio.Reader, v any) error {

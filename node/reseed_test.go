@@ -1,9 +1,12 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -12,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -175,4 +179,32 @@ func TestLongReadsBeginWhileOthersWrite(t *testing.T) {
 	}
 	close(done)
 	writers.Wait()
+}
+
+// A leader that ends while it sends its state is no fault of the member that has asked, nor of its table.
+func TestAStateThatDoesNotArrive(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	m := g.members[0]
+	stream, err := m.freshTable(0)
+	must(t, err)
+	defer stream.Close()
+	var sent bytes.Buffer
+	must(t, json.NewEncoder(&sent).Encode(seedAnswer{Size: stream.Size()}))
+	_, err = io.Copy(&sent, stream)
+	must(t, err)
+	ask := func(arrives []byte) error {
+		_, err := m.askForTable(struct {
+			io.Reader
+			io.Writer
+		}{bytes.NewReader(arrives), io.Discard}, "the leader", 0)
+		return err
+	}
+	for _, arrives := range []int{0, sent.Len() / 2, sent.Len() - 1} {
+		wantCode(t, ask(sent.Bytes()[:arrives]), fault.Unreachable)
+	}
+	sent.Bytes()[sent.Len()/2]++
+	if err := ask(sent.Bytes()); err == nil || !strings.Contains(err.Error(), "checksum") {
+		t.Errorf("of one that was changed on its way it says: %v", err)
+	}
 }

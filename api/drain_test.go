@@ -38,7 +38,6 @@ func TestAStaleNodeSendsThoseWhoListenElsewhere(t *testing.T) {
 	phone := visitor.dial("/v1/visitor/socket", "")
 	at := phone.next()
 	answered := visitor.polling("/v1/visitor/sync", at.Epoch, at.Seq)
-	refused := func() bool { return visitor.do("GET", "/v1/visitor/sync", nil).status == 503 }
 
 	stale.Store(true)
 	phone.closedWith(4002)
@@ -48,9 +47,10 @@ func TestAStaleNodeSendsThoseWhoListenElsewhere(t *testing.T) {
 	if p := visitor.do("GET", "/v1/visitor/sync", nil).fails(503, "unavailable"); !strings.Contains(p.Detail, "behind the others") {
 		t.Errorf("he is told %q", p.Detail)
 	}
+	visitor.do("GET", "/readyz", nil).fails(503, "unavailable")
 
 	stale.Store(false)
-	eventually(t, "he is taken in again", func() bool { return !refused() })
+	eventually(t, "it is ready", func() bool { return visitor.do("GET", "/readyz", nil).status == 200 })
 	visitor.dial("/v1/visitor/socket", fmt.Sprintf("?epoch=%s&since=%d", page.Epoch, page.Seq)).next()
 }
 

@@ -100,7 +100,7 @@ func (s *Server) readyz(ctx *fasthttp.RequestCtx) {
 
 func (s *Server) isUsed() readiness {
 	r := readiness{name: "takes clients"}
-	if s.drain.has(drained | stopping) { // that it is stale is for the last look to tell
+	if s.drain.has(drained | stopping) {
 		r.err = errors.New("this node takes no clients now: it is about to stop, or drained")
 	}
 	return r
@@ -126,7 +126,7 @@ func (s *Server) hasCaughtUp() readiness {
 	r := readiness{name: "a majority answers and this node has caught up"}
 	wait, cancel := context.WithTimeout(s.base, readyWait)
 	defer cancel()
-	if err := s.node.ReadIndex(wait); err != nil {
+	if err := s.node.ReadIndex(wait); err != nil || s.drain.has(stale) { // which ends a moment later
 		s.log.Debug("this node is not ready", "err", err)
 		r.err = errors.New("no majority answers, or this node has not caught up")
 	}

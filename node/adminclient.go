@@ -176,7 +176,7 @@ func (a *Admin) unreachable(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return folder.ErrNotOwner(a.dir, err.Error())
 	}
-	why := fmt.Sprintf("no node runs on the data folder %s: start it with parlor serve, or name another folder with --data-dir. Of one that is starting, the log tells", a.dir)
+	why := fmt.Sprintf("no node runs on the data folder %s: start it with parlor serve, or name another folder with --data-dir. If it is still starting, its log says how far it is", a.dir)
 	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) { // these say no more
 		why += " (" + err.Error() + ")"
 	}

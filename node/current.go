@@ -10,9 +10,9 @@ import (
 // and is never told. So a member finds out by itself whether it keeps up: it does if it
 // can answer a read in the time that a request has.
 
-// Stale says whether the others may know what this member will not hear of soon: it has
-// not been able to catch up for Timing.Propose, or is in quarantine. Who listens to it
-// should go to another one. A member that is cut off says so within one and a half times that.
+// Stale says whether the others may know what this member will not hear of soon: it is in
+// quarantine, or has not been able to catch up for Timing.Propose. That shows at most half
+// of this time late. Who listens to it should go to another member.
 func (n *Node) Stale() bool { return n.stale.Load() || n.serves() != nil }
 
 // keepingUp finds out until ctx ends. It is how the member knows the group's time, too:

@@ -87,7 +87,7 @@ func (n *Node) carryHere(ctx context.Context) error {
 	if err := n.clock.await(ctx, n.raft.CurrentTerm()); err != nil {
 		return err
 	}
-	n.pending.doubtful.Store(false)
+	n.pending.doubtful.Store(false) // a leader lacks nothing
 	n.inbox.clear()
 	n.accepting.Store(true)
 	err := n.batcher.run(ctx)

@@ -37,6 +37,8 @@ const openTimeout = 5000;
 const pingEvery = 20000;
 const deadTime = 10000;
 const deadTimeAwake = 3000;
+/** Between two tries at most: two of these and a host that does not answer must fit into an agent's lease of 30 s. */
+const longestWait = 8000;
 /** How long a long-poll may hang on the server, in seconds. */
 const wait = 25;
 /** After two sockets that did not open: polls this long before the next attempt. */
@@ -273,7 +275,7 @@ export class Sync {
     if (this.running && !this.socket && !this.poll) this.connect();
   }
 
-  private retry(after = this.backoff.next()): void {
+  private retry(after = Math.min(this.backoff.next(), longestWait)): void {
     this.poll = null;
     if (after > 1000) this.o.state("offline");
     else this.o.state("connecting");

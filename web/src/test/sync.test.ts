@@ -195,6 +195,23 @@ test("when its node dies it finds one that lives, and misses nothing", async () 
   assert.equal(c.hosts.current, "http://c");
 });
 
+// Who is not back by then counts as gone: the chats that were offered to an agent go to others.
+test("however long no node has served, it is back before a lease of 30 s is over", async () => {
+  for (const dead of ["http://a", "http://b", "http://c"]) {
+    for (let outage = 100000; outage < 200000; outage += 7000) {
+      const g = new Group();
+      g.down = new Set(["http://a", "http://b", "http://c"]);
+      const c = client(g);
+      c.sync.start();
+      await pass(outage);
+      g.down = new Set([dead]);
+      await pass(20000);
+      assert.equal(c.states.at(-1), "online", `after ${outage} ms, without ${dead}`);
+      c.sync.stop();
+    }
+  }
+});
+
 test("where sockets do not get through it polls, and tries a socket again after a minute", async () => {
   const g = new Group();
   g.socketsWork = false;

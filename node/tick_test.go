@@ -73,8 +73,10 @@ func newSweeper(t *testing.T, s *sweeper) *sweeper {
 		s.swept.Add(n)
 		return command.Int(n), err
 	}
-	var looked atomic.Bool
+	var last *atomic.Bool // of the start that stays: the one that forms the group looks too
 	g := form(t, 1, func(o *Options) {
+		looked := new(atomic.Bool)
+		last = looked
 		specs := []command.Spec{{Name: "BRIEF", Arity: 2, Flags: command.Write, Run: brief}, {Name: "TICK", Arity: 1, Flags: command.Write, Run: tick}}
 		for _, spec := range table().All() {
 			specs = append(specs, *spec)
@@ -86,7 +88,7 @@ func newSweeper(t *testing.T, s *sweeper) *sweeper {
 			return s.looking.Load()
 		}
 	})
-	g.wait("the leader's own look, the last for an hour", looked.Load)
+	g.wait("the leader's own look, the last for an hour", last.Load)
 	s.Node = g.members[0]
 	return s
 }

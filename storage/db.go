@@ -290,7 +290,7 @@ func (db *DB) open() error {
 	if err := errors.Join(SyncDir(db.dir), RewriteHead(path)); err != nil {
 		return fmt.Errorf("opening data file %s: %w", path, err)
 	}
-	if err := db.relist(path); err != nil {
+	if err := relist(path, db.opt); err != nil {
 		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
 	f, err := db.openFile(path)
@@ -555,9 +555,11 @@ func (db *DB) damaged(err error) {
 }
 
 // crash names a point at which tests end the process.
-func (db *DB) crash(point string) {
-	if db.opt.Crash != nil {
-		db.opt.Crash(point)
+func (db *DB) crash(point string) { db.opt.crash(point) }
+
+func (o *Options) crash(point string) {
+	if o.Crash != nil {
+		o.Crash(point)
 	}
 }
 

@@ -54,7 +54,7 @@ func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
 // without. That reads all of it, and ErrDamaged says what was wrong with its pages;
 // a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
 // once for each page, keeps all their numbers in a map, and ends the process at damage.
-func (db *DB) relist(path string) (err error) {
+func relist(path string, opt Options) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -65,8 +65,8 @@ func (db *DB) relist(path string) (err error) {
 		return nil // bbolt tells what is wrong with a head that is not understood
 	}
 	started := time.Now()
-	db.opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
-	free, err := findFree(f, m, db.opt.Reading)
+	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
+	free, err := findFree(f, m, opt.Reading)
 	if err != nil {
 		return err
 	}
@@ -74,13 +74,13 @@ func (db *DB) relist(path string) (err error) {
 	if err := writeSynced(f, list, int64(m.pages)*m.pageSize); err != nil {
 		return err
 	}
-	db.crash("list-appended")
+	opt.crash("list-appended")
 	head, at, err := m.next(f, uint64(int64(len(list))/m.pageSize))
 	if err == nil {
 		err = writeSynced(f, head, at)
 	}
 	if err == nil {
-		db.opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
+		opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
 	}
 	return err
 }

@@ -265,8 +265,7 @@ func TestTheListThatAStartWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := freeByBolt(t, dir)
-		quiet := &DB{opt: Options{Logger: slog.New(slog.DiscardHandler)}}
-		if err := quiet.relist(path); err != nil || !listed(t, dir) {
+		if err := relist(path, Options{Logger: slog.New(slog.DiscardHandler)}); err != nil || !listed(t, dir) {
 			t.Fatalf("no list of %d pages: %v", want, err)
 		}
 		if b, err = bbolt.Open(path, 0o600, nil); err != nil {

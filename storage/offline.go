@@ -91,8 +91,7 @@ func lockFolder(dir string) (release func(), err error) {
 func readFolder(dir string, fn func(*offlineFile) error) (err error) {
 	defer turnFault(&err)()
 	path := filepath.Join(dir, dataName)
-	quiet := &DB{opt: Options{Logger: slog.New(slog.DiscardHandler)}}
-	if err := quiet.relist(path); err != nil {
+	if err := relist(path, Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
 		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
 	b, err := bbolt.Open(path, 0o600, &bbolt.Options{

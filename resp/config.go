@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/resp/wire"
 )
 
@@ -16,6 +17,8 @@ type Config struct {
 	// Password is what AUTH must give for the user "default". Empty: none is
 	// asked for.
 	Password string
+	// TLS is spoken with all clients. Default: with none.
+	TLS *crowd.TLS
 	// MaxClients is how many connections are served at once. Default 10000.
 	MaxClients int
 	// Crowded says that there is no room for a client who just came, though

@@ -331,6 +331,11 @@ func startLogged(t testing.TB, config Config, store Store, log *slog.Logger) *Se
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serve(t, srv)
+}
+
+// serve has a server serve until the test ends, when nothing must be left of its clients.
+func serve(t testing.TB, srv *Server) *Server {
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve() }()
 	t.Cleanup(func() {

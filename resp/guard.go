@@ -38,11 +38,12 @@ type guardConn struct {
 	stats   *Stats
 	gate    *gate
 	batches *longBatches
-	socket  *eventloop.Conn // nil: Conn is not one, and so never rests
-	handed  chan struct{}   // capacity 1: the goroutine is to serve the connection again
+	socket  eventloop.Socket // nil: Conn is not one, and so never rests
+	handed  chan struct{}    // capacity 1: the goroutine is to serve the connection again
 	out     *outbox
 	ended   chan struct{} // closed when the socket is
 
+	unshaken eventloop.SecureSocket // socket, until its handshake is done; nil: there is none to do
 	parser   wire.Parser
 	buf      []byte
 	r, w     int       // buf[r:w] has been read and not been parsed
@@ -82,8 +83,9 @@ func newGuardConn(conn net.Conn, config *Config, live *settings, stats *Stats, w
 		ended:   make(chan struct{}),
 	}
 	g.resize(minReadBuffer)
-	if socket, ok := conn.(*eventloop.Conn); ok {
+	if socket, ok := conn.(eventloop.Socket); ok {
 		g.socket, g.handed = socket, make(chan struct{}, 1)
+		g.unshaken, _ = conn.(eventloop.SecureSocket)
 	}
 	g.setAuthenticated(false) // until the session knows better
 	return g
@@ -155,6 +157,10 @@ func (g *guardConn) nextBatch() error {
 		case len(g.batch) > 0:
 			return nil
 		case g.failure != nil:
+		case g.unshaken != nil:
+			if err := g.shakeHands(); err != nil {
+				return g.readError(err)
+			}
 		case g.rests():
 			<-g.handed
 		default:
@@ -163,6 +169,21 @@ func (g *guardConn) nextBatch() error {
 			}
 		}
 	}
+}
+
+// shakeHands does the handshake of TLS, and reads what has come behind it.
+func (g *guardConn) shakeHands() error {
+	if err := g.setReadDeadline(); err != nil {
+		return err
+	}
+	if err := g.unshaken.Handshake(); err != nil {
+		return err
+	}
+	g.unshaken = nil
+	if err := g.fill(false); err != eventloop.ErrAgain {
+		return err
+	}
+	return nil
 }
 
 // rests gives the connection up until it is handed back, if there is no reason

@@ -56,7 +56,7 @@ func (m *mail) send(all hearers) {
 	n := 0
 	for _, o := range all {
 		if socket, b := o.lend(); b != nil {
-			m.posts[n], m.from[n] = eventloop.Post{Conn: socket, Data: b}, o
+			m.posts[n], m.from[n] = eventloop.Post{Socket: socket, Data: b}, o
 			n++
 		}
 	}

@@ -168,7 +168,11 @@ const connectionMemory = 16 << 10
 // memory estimates what the connection uses: replies that wait, bytes of the
 // command that is coming in, what MULTI and WATCH keep, and the keys, prefixes and channels that it waits for.
 func (s *session) memory() int64 {
-	return connectionMemory + int64(s.guard.out.memory()) + s.guard.held.Load() + s.guard.room.Load() + s.txBytes.Load() + s.names.bytes()
+	n := connectionMemory + int64(s.guard.out.memory()) + s.guard.held.Load() + s.guard.room.Load() + s.txBytes.Load() + s.names.bytes()
+	if s.guard.socket != nil {
+		n += int64(s.guard.socket.Memory())
+	}
+	return n
 }
 
 // class says which output limits hold for the connection.

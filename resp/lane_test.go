@@ -48,8 +48,8 @@ func (h *heldStore) submitted() []int {
 	return slices.Clone(h.sizes)
 }
 
-// crowd is clients of a server with one loop.
-type crowd struct {
+// writers are clients of a server with one loop.
+type writers struct {
 	t       *testing.T
 	server  *Server
 	store   *heldStore
@@ -57,7 +57,7 @@ type crowd struct {
 	clients []*testClient
 }
 
-func newCrowd(t *testing.T, n int, longestStep time.Duration, store *heldStore) *crowd {
+func newWriters(t *testing.T, n int, longestStep time.Duration, store *heldStore) *writers {
 	store.entered, store.leave = make(chan struct{}), make(chan struct{})
 	store.fakeStore.disk = func(command.Args) {
 		store.disk.RLock()
@@ -80,11 +80,11 @@ func newCrowd(t *testing.T, n int, longestStep time.Duration, store *heldStore) 
 		c.want("+PONG", "PING")
 		clients = append(clients, c)
 	}
-	return &crowd{t, srv, store, clients[n], clients[:n]}
+	return &writers{t, srv, store, clients[n], clients[:n]}
 }
 
 // atOnce has each of the first clients send something while the loop does not look.
-func (c *crowd) atOnce(sends ...string) {
+func (c *writers) atOnce(sends ...string) {
 	awaitRest(c.t, c.server)
 	c.usher.write(frame("LPUSH", "ushers", "one"))
 	<-c.store.entered
@@ -95,14 +95,14 @@ func (c *crowd) atOnce(sends ...string) {
 }
 
 // steady writes until the loop goes in step.
-func (c *crowd) steady() {
+func (c *writers) steady() {
 	for range steadyAfter {
 		awaitRest(c.t, c.server)
 		c.clients[0].do("INCR", "steps")
 	}
 }
 
-func (c *crowd) want(client int, replies ...string) {
+func (c *writers) want(client int, replies ...string) {
 	c.t.Helper()
 	for _, want := range replies {
 		if got := c.clients[client].read(); !strings.HasPrefix(got, want) {
@@ -116,7 +116,7 @@ func (c *crowd) want(client int, replies ...string) {
 func TestWritesOfManyGoTogether(t *testing.T) {
 	const n = answeredTogether + 6
 	for _, refuse := range []bool{false, true} {
-		c := newCrowd(t, n, time.Hour, &heldStore{fakeStore: newFakeStore(), refuse: refuse})
+		c := newWriters(t, n, time.Hour, &heldStore{fakeStore: newFakeStore(), refuse: refuse})
 		var sends []string
 		for i := range n {
 			c.clients[i].want("+OK", "SELECT", fmt.Sprint(i%16))
@@ -140,7 +140,7 @@ func TestWritesOfManyGoTogether(t *testing.T) {
 
 // Nobody's short write is refused, or waits, for the long one of another.
 func TestLongWritesGoByThemselves(t *testing.T) {
-	c := newCrowd(t, 3, time.Hour, &heldStore{fakeStore: newFakeStore()})
+	c := newWriters(t, 3, time.Hour, &heldStore{fakeStore: newFakeStore()})
 	c.atOnce(frame("SET", "a", "v"), frame("SET", "b", strings.Repeat("v", bulkyWrites)), frame("SET", "c", "v"))
 	for i := range 3 {
 		c.want(i, "+OK")
@@ -165,7 +165,7 @@ func TestNobodyWaitsLongForTheWritesOfOthers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := &heldStore{fakeStore: newFakeStore()}
 			store.follower = tc.follower
-			c := newCrowd(t, 3, tc.longestStep, store)
+			c := newWriters(t, 3, tc.longestStep, store)
 			for round := range 3 { // a wait that was broken off is not taken for the next
 				c.steady()
 				if tc.before != nil {
@@ -187,7 +187,7 @@ func TestNobodyWaitsLongForTheWritesOfOthers(t *testing.T) {
 func TestALoopGoesInStepWithTheLog(t *testing.T) {
 	const n = 10
 	store := &heldStore{fakeStore: newFakeStore()}
-	c := newCrowd(t, n, time.Hour, store)
+	c := newWriters(t, n, time.Hour, store)
 	c.steady()
 	store.disk.Lock()
 	c.atOnce(frame("SET", "a", "v"), frame("SET", "b", "v"))
@@ -208,7 +208,7 @@ func TestALoopGoesInStepWithTheLog(t *testing.T) {
 // A server that has no more time ends although writes of several wait for a leader.
 func TestAConvoyIsGivenUpAtTheEnd(t *testing.T) {
 	store := &heldStore{fakeStore: newFakeStore()}
-	c := newCrowd(t, 2, time.Hour, store)
+	c := newWriters(t, 2, time.Hour, store)
 	store.leaderless.Store(true)
 	c.atOnce(frame("SET", "a", "v"), frame("SET", "b", "v"))
 	waitFor(t, "both writes", func() bool { return slices.Equal(store.submitted(), []int{2}) })

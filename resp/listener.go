@@ -54,7 +54,7 @@ func (l *guardListener) Accept() (net.Conn, error) {
 		}
 		backoff = acceptBackoffMin
 		if text := l.server.refusal(conn); text != "" {
-			l.refuse(conn, text)
+			l.refuse(l.server.secured(conn), text)
 			continue
 		}
 		return l.server.admit(l.server.looped(conn)), nil

@@ -164,10 +164,10 @@ func (o *outbox) flushLocked() {
 // lend gives what is held to who writes it to the socket, together with what others
 // hold, and tells takeBack how much of it was taken. Whatever is pushed meanwhile is
 // held. It gives nil if there is nothing, or it has gone another way.
-func (o *outbox) lend() (*eventloop.Conn, []byte) {
+func (o *outbox) lend() (eventloop.Socket, []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	socket, ok := o.direct.(*eventloop.Conn)
+	socket, ok := o.direct.(eventloop.Socket)
 	if !ok || o.err != nil || o.size > 0 || o.lent {
 		o.flushLocked()
 		return nil, nil

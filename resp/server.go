@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/resp/eventloop"
 	"github.com/tidwall/redcon"
 )
@@ -31,7 +32,7 @@ type Server struct {
 	failures  failures
 	backlog   *backlog
 	batches   longBatches
-	turnstile turnstile
+	turnstile crowd.Turnstile
 	gate      *gate
 	exit      *gate // of replies
 	labour    *gate // of work for the state machine
@@ -110,7 +111,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
-	s.batches.limit, s.turnstile = &s.live.clientMemory, newTurnstile()
+	s.batches.limit, s.turnstile = &s.live.clientMemory, crowd.NewTurnstile()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
 	s.labour = newGate(labourWidth, 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
@@ -248,18 +249,29 @@ func (s *Server) pause(d time.Duration) {
 // for two processors with what it leads to.
 func loopsFor(processors int) int { return min(max(processors/2, 1), 8) }
 
-// looped gives the connection to an event loop, if it is one that can be.
+// looped is secured by way of an event loop, if the connection can have one.
 func (s *Server) looped(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok || s.loops == nil {
-		return conn
+		return s.secured(conn)
 	}
 	own, err := s.loops.Take(tcp)
-	if err != nil {
+	switch {
+	case err != nil:
 		s.log.Warn("a RESP client is served without an event loop", "error", err)
+		return s.secured(conn)
+	case s.config.TLS == nil:
+		return own
+	}
+	return own.Secure(func(below net.Conn) eventloop.Session { return s.config.TLS.Server(below) })
+}
+
+// secured gives the connection over which a client who has just come speaks RESP.
+func (s *Server) secured(conn net.Conn) net.Conn {
+	if s.config.TLS == nil {
 		return conn
 	}
-	return own
+	return s.config.TLS.Server(conn)
 }
 
 // admit puts a guard before a client that is let in.

@@ -17,9 +17,4 @@ const ownFiles = 128
 func newRoom(limit int) room { return room{limit - min(ownFiles, limit/2)} }
 
 // crowded says whether there is none for a client who just came.
-func (r room) crowded(conn net.Conn) bool {
-	if c, ok := conn.(interface{ NetConn() net.Conn }); ok { // TLS
-		conn = c.NetConn()
-	}
-	return r.most > 0 && lowestFree(conn) >= r.most
-}
+func (r room) crowded(conn net.Conn) bool { return r.most > 0 && lowestFree(conn) >= r.most }

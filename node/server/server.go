@@ -15,6 +15,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/parlorchat/parlor/api"
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
@@ -42,7 +43,9 @@ type server struct {
 	room     room
 	seeded   atomic.Bool
 	draining draining
-	keys     []*keyPair // of the doors that speak TLS
+
+	keys       []*keyPair // of the doors that speak TLS
+	handshakes *crowd.Handshakes
 }
 
 // Run serves until ctx ends, then stops in good order. The data folder must be
@@ -57,6 +60,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	metrics.ExposeMetadata(true) // the types of metrics, which Prometheus' tools want
 	s := &server{o: o, log: o.Log, metrics: metrics.NewSet(), failed: make(chan error, 2), room: newRoom(mostFiles())}
+	s.handshakes = newHandshakes(s.metrics)
 
 	// An address in use is found before anything is begun. But the front doors stay shut
 	// while the data is opened, which may take minutes: a client that is refused tries
@@ -77,7 +81,10 @@ func Run(ctx context.Context, o Options) error {
 }
 
 // doors are where browsers and Redis clients come in.
-type doors struct{ http, resp net.Listener }
+type doors struct {
+	http, resp net.Listener
+	respTLS    *crowd.TLS // which the RESP server puts on by itself; nil: none
+}
 
 func (d doors) close() { _, _ = d.http.Close(), d.resp.Close() }
 
@@ -92,17 +99,22 @@ func (s *server) listen() (doors, error) {
 		_ = httpDoor.Close()
 		return doors{}, fmt.Errorf("listening for RESP: %w", explainPort(err))
 	}
-	return doors{httpDoor, respDoor}, nil
+	return doors{http: httpDoor, resp: respDoor}, nil
 }
 
 // guard puts limits and TLS before the doors.
 func (s *server) guard(bare doors) (d doors, err error) {
 	files := s.o.doorFiles()
-	if d.http, err = s.secure(s.keepRoom(boundUnsent(bare.http), files[0]), files[0], "http/1.1"); err == nil {
-		d.resp, err = s.secure(boundUnsent(bare.resp), files[1])
+	https, err := s.secure(files[0], "http/1.1")
+	if err == nil {
+		d.respTLS, err = s.secure(files[1])
 	}
 	if err != nil {
 		return doors{}, &fault.Error{Code: fault.Invalid, Message: err.Error()}
+	}
+	d.http, d.resp = s.keepRoom(boundUnsent(bare.http), files[0]), boundUnsent(bare.resp)
+	if https != nil {
+		d.http = httpsDoor{d.http, https}
 	}
 	return d, nil
 }
@@ -201,7 +213,7 @@ func (s *server) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.shut("HTTP", s.http.Shutdown)
-	if err := s.openRESP(doors.resp); err != nil {
+	if err := s.openRESP(doors.resp, doors.respTLS); err != nil {
 		return err
 	}
 	defer s.shut("RESP", s.resp.Close)
@@ -331,10 +343,10 @@ func (s *server) warnings() (list []string) {
 	return list
 }
 
-func (s *server) openRESP(door net.Listener) error {
+func (s *server) openRESP(door net.Listener, secure *crowd.TLS) error {
 	config := resp.Config{
 		Addr: s.o.RESP, Password: s.o.RESPPassword, Version: s.o.Version, Status: s.respStatus, Others: s.member.Neighbours, Debug: s.o.RESPDebug,
-		Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory,
+		TLS: secure, Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory,
 	}
 	for _, notice := range config.Notices() {
 		s.log.Warn(notice)

@@ -7,15 +7,19 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+
+	"github.com/parlorchat/parlor/crowd"
 )
 
 // The certificates of the front doors are files of the operator's, which
@@ -243,40 +247,45 @@ func (o Options) doorFiles() []doorFiles {
 	return []doorFiles{{"HTTP", o.HTTPCert, o.HTTPKey}, {"RESP", o.RESPCert, o.RESPKey}}
 }
 
-// secure puts TLS on a door that has a certificate.
-func (s *server) secure(door net.Listener, f doorFiles, protos ...string) (net.Listener, error) {
+// secure gives the TLS of a door; nil if that has no certificate.
+func (s *server) secure(f doorFiles, protos ...string) (*crowd.TLS, error) {
 	if f.cert == "" && f.key == "" {
-		return door, nil
+		return nil, nil
 	}
 	p, err := newKeyPair(f.door, f.cert, f.key, s.metrics, s.log)
 	if err != nil {
 		return nil, err
 	}
 	s.keys = append(s.keys, p)
-	return &tlsDoor{Listener: door, config: p.config(protos...), plainHTTP: f.door == "HTTP"}, nil
+	return crowd.NewTLS(p.config(protos...), s.handshakes), nil
 }
 
-// tlsDoor is a listener whose connections speak TLS.
-type tlsDoor struct {
+// newHandshakes makes the turns that the handshakes of all doors take.
+func newHandshakes(set *metrics.Set) *crowd.Handshakes {
+	h := crowd.NewHandshakes(runtime.GOMAXPROCS(0))
+	set.RegisterMetricsWriter(func(w io.Writer) {
+		metrics.WriteGaugeUint64(w, "parlor_tls_handshakes_waiting", uint64(h.Waiting()))
+		metrics.WriteCounterUint64(w, "parlor_tls_handshakes_given_up_total", uint64(h.GivenUp()))
+	})
+	return h
+}
+
+// httpsDoor is a listener whose connections speak TLS.
+type httpsDoor struct {
 	net.Listener
-	config    *tls.Config
-	plainHTTP bool // who comes with plain HTTP is told
+	tls *crowd.TLS
 }
 
-func (d *tlsDoor) Accept() (net.Conn, error) {
+func (d httpsDoor) Accept() (net.Conn, error) {
 	raw, err := d.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Server(raw, d.config)
-	if d.plainHTTP {
-		return &httpsConn{Conn: conn}, nil
-	}
-	return conn, nil
+	return &httpsConn{d.tls.Server(raw)}, nil
 }
 
 // httpsConn answers who has typed http:// for https://.
-type httpsConn struct{ *tls.Conn }
+type httpsConn struct{ *crowd.Conn }
 
 const plainAnswer = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: 54\r\n\r\n" +
 	"This port speaks HTTPS: use https:// in the address.\r\n"

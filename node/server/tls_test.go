@@ -152,8 +152,10 @@ func TestACertificateIsExchangedUnderOpenConnections(t *testing.T) {
 	s := &server{metrics: metrics.NewSet(), log: slog.New(slog.DiscardHandler)}
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	f.must(err)
-	door, err := s.secure(plain, doorFiles{"HTTP", f.cert, f.key}, "http/1.1")
+	s.handshakes = newHandshakes(s.metrics)
+	https, err := s.secure(doorFiles{"HTTP", f.cert, f.key}, "http/1.1")
 	f.must(err)
+	door := httpsDoor{plain, https}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") })}
 	go func() { _ = srv.Serve(door) }()
 	t.Cleanup(func() { _ = srv.Close() })

@@ -12,18 +12,11 @@ func (g *Group) ring() *ring {
 	return nil
 }
 
-// Post is something to be written to a connection.
-type Post struct {
-	Conn *Conn
-	Data []byte
-	Sent int // how much of it the socket has taken
-}
-
-// Write does TryWrite for some connections of one group, in one call of the system
+// Write does TryWrite for some sockets of one group, in one call of the system
 // if that is less work.
 func Write(posts []Post) {
 	for len(posts) >= worthARing {
-		r := posts[0].Conn.loop.group.ring()
+		r := posts[0].Socket.plain().loop.group.ring()
 		if r == nil {
 			break
 		}
@@ -33,7 +26,7 @@ func Write(posts []Post) {
 		posts = posts[len(some):]
 	}
 	for i := range posts {
-		posts[i].Sent = posts[i].Conn.TryWrite(posts[i].Data)
+		posts[i].Sent = posts[i].Socket.TryWrite(posts[i].Data)
 	}
 }
 
@@ -43,18 +36,24 @@ func (r *ring) write(posts []Post) {
 	for i := range posts {
 		p := &posts[i]
 		p.Sent = 0
-		if len(p.Data) > 0 && p.Conn.hold() {
-			whose[n], r.transfers[n] = p, transfer{fd: p.Conn.fd, b: p.Data}
+		if c, b := p.Socket.plain(), p.Socket.outgoing(p.Data); len(b) > 0 && c.hold() {
+			whose[n], r.transfers[n] = p, transfer{fd: c.fd, b: b}
 			n++
 		}
 	}
 	r.carryOut(ringSend, n)
 	for i, p := range whose[:n] {
-		p.Sent = r.transfers[i].n
-		p.Conn.open.RUnlock()
+		p.Socket.plain().open.RUnlock()
+		p.Sent = p.Socket.went(r.transfers[i].n)
 	}
 	clear(r.transfers[:n])
 }
+
+func (c *Conn) plain() *Conn { return c }
+
+func (c *Conn) outgoing(b []byte) []byte { return b }
+
+func (c *Conn) went(n int) int { return n }
 
 // hold keeps the descriptor open until open is unlocked. It says false if the
 // connection is closed or about to be: who holds others must not wait.

@@ -59,6 +59,9 @@ func (c *Conn) Rest() bool {
 // Pending says whether there may be something to read.
 func (c *Conn) Pending() bool { return c.ahead.buf != nil || c.input.Load() }
 
+// Memory is none: what is read ahead is taken at once.
+func (c *Conn) Memory() int { return 0 }
+
 // Resting says whether the connection rests just now.
 func (c *Conn) Resting() bool { return c.resting.Load() }
 

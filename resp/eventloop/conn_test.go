@@ -52,6 +52,23 @@ func connect(t *testing.T, g *Group) (*Conn, *net.TCPConn) {
 	return c, client.(*net.TCPConn)
 }
 
+// connector gives a socket of the group and its client.
+type connector func(*testing.T, *Group) (Socket, net.Conn)
+
+// plainAndSecure runs a test without TLS and with it.
+func plainAndSecure(t *testing.T, test func(*testing.T, connector)) {
+	t.Run("plain", func(t *testing.T) {
+		test(t, func(t *testing.T, g *Group) (Socket, net.Conn) { return connect(t, g) })
+	})
+	t.Run("TLS", func(t *testing.T) {
+		config := serverConfig()
+		test(t, func(t *testing.T, g *Group) (Socket, net.Conn) {
+			c, client := connect(t, g)
+			return shakeHands(t, c, config, client)
+		})
+	})
+}
+
 // Who owns a connection can use it as any other one.
 func TestAConnectionIsANetConn(t *testing.T) {
 	t.Parallel()
@@ -66,7 +83,7 @@ func TestAConnectionIsANetConn(t *testing.T) {
 // echo sends back what comes, now from the loop and now from a goroutine that
 // takes the connection over for a while.
 type echo struct {
-	*Conn
+	Socket
 	buf   []byte
 	turns int
 	err   chan error // why it ended
@@ -126,13 +143,16 @@ func (e *echo) serveOnce() {
 }
 
 // withAndWithoutRings runs a test where the system has rings, and where not.
-func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group)) {
+func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group, connector)) {
+	both := func(t *testing.T, g *Group) {
+		plainAndSecure(t, func(t *testing.T, connect connector) { test(t, g, connect) })
+	}
 	t.Run("rings", func(t *testing.T) {
 		g := newGroup(t)
 		if len(g.rings) == 0 {
 			t.Skip("there are none here")
 		}
-		test(t, g)
+		both(t, g)
 	})
 	t.Run("no rings", func(t *testing.T) {
 		g := newGroup(t)
@@ -140,7 +160,7 @@ func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group)) {
 			r.mu.Lock()
 			defer r.mu.Unlock() // for Close
 		}
-		test(t, g)
+		both(t, g)
 	})
 }
 
@@ -149,13 +169,14 @@ func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group)) {
 // confuse nobody.
 func TestNothingThatComesIsMissed(t *testing.T) {
 	t.Parallel()
-	withAndWithoutRings(t, func(t *testing.T, g *Group) {
+	withAndWithoutRings(t, func(t *testing.T, g *Group, connect connector) {
 		var clients sync.WaitGroup
 		for who := range 20 {
 			clients.Go(func() {
 				random := rand.New(rand.NewPCG(uint64(who), 1))
-				for range 10 {
-					talk(t, g, random)
+				for range 5 {
+					c, client := connect(t, g)
+					talk(t, c, client, random)
 				}
 			})
 		}
@@ -169,15 +190,15 @@ func TestNothingThatComesIsMissed(t *testing.T) {
 func TestWritingToMany(t *testing.T) {
 	t.Parallel()
 	const many = ringSize + 10
-	withAndWithoutRings(t, func(t *testing.T, g *Group) {
-		posts, clients := make([]Post, many), make([]*net.TCPConn, many)
+	withAndWithoutRings(t, func(t *testing.T, g *Group, connect connector) {
+		posts, clients := make([]Post, many), make([]net.Conn, many)
 		for i := range posts {
-			posts[i].Conn, clients[i] = connect(t, g)
+			posts[i].Socket, clients[i] = connect(t, g)
 			posts[i].Data = bytes.Repeat([]byte{byte(i)}, 1+i*100)
 		}
 		large, closed, empty := 5, 7, 9
-		posts[large].Data = make([]byte, 64<<20)
-		posts[closed].Conn.Close()
+		posts[large].Data = make([]byte, 16<<20)
+		posts[closed].Socket.Close()
 		posts[empty].Data = nil
 		Write(posts)
 		for i, p := range posts {
@@ -193,7 +214,7 @@ func TestWritingToMany(t *testing.T) {
 			if p.Sent != want {
 				t.Errorf("of the %d bytes for number %d the socket took %d", len(p.Data), i, p.Sent)
 			}
-			p.Conn.Close()
+			p.Socket.Close()
 			got, err := io.ReadAll(clients[i])
 			if err != nil || !bytes.Equal(got, p.Data[:want]) {
 				t.Errorf("number %d was sent %d bytes and read %d, or others: %v", i, want, len(got), err)
@@ -202,10 +223,9 @@ func TestWritingToMany(t *testing.T) {
 	})
 }
 
-func talk(t *testing.T, g *Group, random *rand.Rand) {
-	c, client := connect(t, g)
+func talk(t *testing.T, c Socket, client net.Conn, random *rand.Rand) {
 	defer client.Close()
-	e := &echo{Conn: c, buf: make([]byte, 1+random.IntN(3000)), err: make(chan error, 1)}
+	e := &echo{Socket: c, buf: make([]byte, 1+random.IntN(3000)), err: make(chan error, 1)}
 	c.Serve(func(int) { e.ready() })
 	e.ready()
 	for range 20 {
@@ -240,7 +260,9 @@ func talk(t *testing.T, g *Group, random *rand.Rand) {
 
 // A client that says something and leaves at once is heard to the end, although
 // the system tells of both in one.
-func TestLastWords(t *testing.T) {
+func TestLastWords(t *testing.T) { plainAndSecure(t, lastWords) }
+
+func lastWords(t *testing.T, connect connector) {
 	g := newGroup(t)
 	for range 100 {
 		c, client := connect(t, g)

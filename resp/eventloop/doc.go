@@ -17,7 +17,7 @@
 // reads from all connections whose input came at once in one call, and Write writes
 // to many.
 //
-// The package knows sockets, and nothing of what is said on them. It works on
+// The package knows sockets and TLS, and nothing of what is said on them. It works on
 // Linux; elsewhere New fails with errors.ErrUnsupported.
 package eventloop
 

@@ -19,26 +19,11 @@ func (*Group) Take(*net.TCPConn) (*Conn, error) { return nil, errors.ErrUnsuppor
 // Close does nothing.
 func (*Group) Close() {}
 
-// Post is something to be written to a connection.
-type Post struct {
-	Conn *Conn
-	Data []byte
-	Sent int
-}
-
 // Write is never called with any.
 func Write([]Post) {}
 
 // Conn is what there is none of here.
-type Conn struct{ net.Conn }
+type Conn struct{ Socket }
 
-// Serve, Rest, Resting, Pending, Wake, TryRead, TryWrite and AwaitHangup are never
-// called.
-func (*Conn) Serve(func(int))             {}
-func (*Conn) Rest() bool                  { return false }
-func (*Conn) Resting() bool               { return false }
-func (*Conn) Pending() bool               { return false }
-func (*Conn) Wake()                       {}
-func (*Conn) TryRead([]byte) (int, error) { return 0, errors.ErrUnsupported }
-func (*Conn) TryWrite([]byte) int         { return 0 }
-func (*Conn) AwaitHangup() error          { return errors.ErrUnsupported }
+// Secure is never called.
+func (*Conn) Secure(func(net.Conn) Session) SecureSocket { return nil }

@@ -1,6 +1,6 @@
 # make            what there is to make
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACED       = ./storage/... ./raftfsm/... ./node/... ./resp/... ./core/... ./api/... ./pipeline/...
+RACED       = ./storage/... ./raftfsm/... ./node/... ./resp/... ./core/... ./api/... ./pipeline/... ./crowd/...
 export CGO_ENABLED ?= 0
 
 help: ## this list
@@ -76,6 +76,9 @@ crowded: ## a node with GB=4 of values on a disk that has no room to compact the
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
 	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v
 
+strangers: ## thousands at the HTTP port of a leader with 1 GB: handshakes, pipelines, bodies that do not end (Linux)
+	PARLOR_STRANGERS=25 go test ./cmd/parlor -run 'TestStrangers$$' -count=1 -timeout 20m -v
+
 large-keys: ## how long single commands on keys of a million elements stop the state machine
 	PARLOR_LARGE=1000000 go test ./storage/redis -run 'LargeKeys$$' -count=1 -timeout 2h -v
 
@@ -97,5 +100,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded tight large-keys mixed failover
+.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded tight strangers large-keys mixed failover
 .DEFAULT_GOAL := help

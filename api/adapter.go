@@ -40,6 +40,7 @@ type exchange struct {
 	op   *huma.Operation
 	ctx  *fasthttp.RequestCtx
 	base context.Context
+	body []byte
 }
 
 func (e *exchange) Operation() *huma.Operation { return e.op }
@@ -68,9 +69,10 @@ func (e *exchange) EachHeader(cb func(name, value string)) {
 	}
 }
 
-func (e *exchange) BodyReader() io.Reader { return bytes.NewReader(e.ctx.PostBody()) }
+func (e *exchange) BodyReader() io.Reader { return bytes.NewReader(e.body) }
 
-func (e *exchange) GetMultipartForm() (*multipart.Form, error) { return e.ctx.MultipartForm() }
+// GetMultipartForm fails: no call takes one.
+func (e *exchange) GetMultipartForm() (*multipart.Form, error) { return nil, http.ErrNotMultipart }
 
 // SetReadDeadline does nothing: the body has been read when a handler runs,
 // within the server's own limits.

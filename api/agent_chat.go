@@ -25,7 +25,9 @@ func (s *Server) chatRoutes() {
 	register(s, post("/v1/chats/{id}/transfer", "transferChat", "Gives a chat to a department or an agent"), s.transferChat)
 	register(s, post("/v1/chats/{id}/end", "endChat", "Ends a chat"), s.endChat)
 	register(s, post("/v1/chats/{id}/typing", "agentTyping", "The agent writes"), s.agentTyping)
-	s.raw(post("/v1/chats/{id}/messages", "sendMessage", "Sends a message"), s.describeAgentSend, s.sendAgentMessage)
+	send := post("/v1/chats/{id}/messages", "sendMessage", "Sends a message")
+	send.maxBody = maxMessage
+	s.raw(send, s.describeAgentSend, s.sendAgentMessage)
 }
 
 // chatsInput narrows the list of chats.
@@ -141,7 +143,7 @@ func (s *Server) readableChat(ctx context.Context, c *call, id string) (Chat, er
 
 // sendAgentMessage answers POST /v1/chats/{id}/messages.
 func (s *Server) sendAgentMessage(ctx *fasthttp.RequestCtx, c *call) error {
-	in, err := decodeMessage[messageInput](ctx.PostBody())
+	in, err := decodeMessage[messageInput](c.body)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,7 @@ type call struct {
 	agent   *core.Agent    // forAgent, forAdmin: as of the beginning of the call
 	session string         // SHA-256 of the agent's token, in hex
 
+	body  []byte // empty: there is none
 	index uint64 // highest log index at which the call changed something
 }
 
@@ -54,6 +56,20 @@ const (
 	minKey = 16
 	maxKey = 128
 )
+
+// admit runs fn for a request that passes the gate and whose body comes. If either fails it answers by itself.
+func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) error) {
+	c, err := s.gate(ctx, e.who)
+	if err == nil {
+		err = s.withBody(ctx, c, e.bodyLimit(), fn)
+	}
+	if err != nil {
+		writeProblem(ctx, s.problemOf(ctx, err))
+	}
+	if c != nil {
+		c.writeIndex(ctx)
+	}
+}
 
 // gate lets a request in: it finds out who calls, holds him to his rate and
 // waits until this node has seen what he has seen.
@@ -209,13 +225,12 @@ type endpoint struct {
 // defaultBody is the largest body of an ordinary call, in bytes.
 const defaultBody = 64 << 10
 
+func (e endpoint) bodyLimit() int64 { return cmp.Or(e.maxBody, defaultBody) }
+
 func (e endpoint) operation() huma.Operation {
 	op := huma.Operation{
 		Method: e.method, Path: e.path, OperationID: e.id, Summary: e.summary, Tags: []string{e.tag},
-		DefaultStatus: e.status, MaxBodyBytes: e.maxBody,
-	}
-	if op.MaxBodyBytes == 0 {
-		op.MaxBodyBytes = defaultBody
+		DefaultStatus: e.status, MaxBodyBytes: -1, // admit has seen to it
 	}
 	switch e.who {
 	case forVisitor:
@@ -236,14 +251,12 @@ type callKey struct{}
 func register[I, O any](s *Server, e endpoint, fn func(ctx context.Context, c *call, in *I) (*O, error)) {
 	op := e.operation()
 	op.Middlewares = huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
-		req := exchangeOf(ctx).ctx
-		c, err := s.gate(req, e.who)
-		if err != nil {
-			writeProblem(req, s.problemOf(req, err))
-			return
-		}
-		next(huma.WithValue(ctx, callKey{}, c))
-		c.writeIndex(req)
+		x := exchangeOf(ctx)
+		s.admit(x.ctx, &e, func(c *call) error {
+			x.body = c.body
+			next(huma.WithValue(ctx, callKey{}, c))
+			return nil
+		})
 	}}
 	huma.Register(s.api, op, func(ctx context.Context, in *I) (*O, error) {
 		c, ok := ctx.Value(callKey{}).(*call)
@@ -263,16 +276,7 @@ func register[I, O any](s *Server, e endpoint, fn func(ctx context.Context, c *c
 // the document; nil leaves the call out of it.
 func (s *Server) raw(e endpoint, describe func(op *huma.Operation), fn func(ctx *fasthttp.RequestCtx, c *call) error) {
 	s.router.Handle(e.method, e.path, s.measured(e.method, e.path, func(ctx *fasthttp.RequestCtx) {
-		c, err := s.gate(ctx, e.who)
-		if err == nil {
-			err = fn(ctx, c)
-		}
-		if err != nil {
-			writeProblem(ctx, s.problemOf(ctx, err))
-		}
-		if c != nil {
-			c.writeIndex(ctx)
-		}
+		s.admit(ctx, &e, func(c *call) error { return fn(ctx, c) })
 	}))
 	if describe != nil {
 		op := e.operation()

@@ -204,8 +204,6 @@ func fromHuma(e *huma.ErrorModel) *Problem {
 	switch {
 	case e.Status == http.StatusBadRequest:
 		code = codeInvalidJSON
-	case e.Status == http.StatusRequestEntityTooLarge:
-		code = codeBodyTooLarge
 	case e.Status >= 400 && e.Status < 500:
 		code = codeInvalidRequest
 	}

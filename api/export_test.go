@@ -22,3 +22,10 @@ func (s *Server) Sockets() int { return s.sockets.count() }
 
 // Polls gives the number of long-polls that wait.
 func (s *Server) Polls() int { return int(s.polls.Load()) }
+
+// LongBodies is the budget of long bodies, in bytes.
+const LongBodies = longBodies
+
+// InBodies gives how much of it is taken, and TakeOfBodies takes some for good.
+func (s *Server) InBodies() int64      { return s.bodies.taken.Load() }
+func (s *Server) TakeOfBodies(n int64) { s.bodies.taken.Add(n) }

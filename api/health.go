@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -134,11 +135,31 @@ func (s *Server) hasCaughtUp() readiness {
 }
 
 func (s *Server) writeMetrics(ctx *fasthttp.RequestCtx) {
-	var b bytes.Buffer
-	s.metrics.WritePrometheus(&b)
-	metrics.WriteProcessMetrics(&b)
 	ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
-	ctx.SetBody(b.Bytes())
+	ctx.Response.SetBodyRaw(s.scrape.of(s.metrics))
+}
+
+// scrape is the metrics as they were collected last. That takes milliseconds and anybody may ask for
+// it, so those who ask at the same time share one.
+type scrape struct {
+	mu    sync.Mutex
+	began time.Time
+	text  []byte // never written to
+}
+
+// of gives metrics that were collected after it was called.
+func (s *scrape) of(set *metrics.Set) []byte {
+	asked := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.began.After(asked) {
+		s.began = time.Now()
+		var b bytes.Buffer
+		set.WritePrometheus(&b)
+		metrics.WriteProcessMetrics(&b)
+		s.text = b.Bytes()
+	}
+	return s.text
 }
 
 // gauges adds what can be read at any time.

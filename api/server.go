@@ -83,6 +83,8 @@ type Server struct {
 	upgrader websocket.FastHTTPUpgrader
 	catchUps *limiter
 	hashing  chan struct{} // a slot for each password check that may run at once
+	bodies   bodies
+	scrape   scrape
 
 	listenMu  sync.Mutex
 	listeners []net.Listener
@@ -98,8 +100,6 @@ type limiters struct{ address, visitor, agent, login, loginFrom *limiter }
 
 // Sizes that are the same everywhere.
 const (
-	// maxBody is the largest request body that any call takes, in bytes.
-	maxBody = 512 << 10
 	// maxHead is how many bytes the request line and the headers may have.
 	maxHead = 4 << 10
 	// proposeWait is how long a call waits for the group.
@@ -159,9 +159,12 @@ func New(cfg Config) (*Server, error) {
 		ReadTimeout:           30 * time.Second,
 		WriteTimeout:          30 * time.Second,
 		IdleTimeout:           2 * time.Minute,
-		MaxRequestBodySize:    maxBody,
 		ReadBufferSize:        maxHead,
 		ReduceMemoryUsage:     true,
+		// Calls read their bodies themselves (body.go), but for so many bytes.
+		MaxRequestBodySize:           1,
+		StreamRequestBody:            true,
+		DisablePreParseMultipartForm: true,
 		// Without it closing a WebSocket from outside its handler does nothing.
 		KeepHijackedConns: true,
 		Logger:            serverLog{cfg.Log},
@@ -252,13 +255,11 @@ func (s *Server) recover(ctx *fasthttp.RequestCtx) {
 	}
 }
 
-// badRequest answers what is no HTTP request, or too large a one.
+// badRequest answers what is no HTTP request, or has too large a head.
 func (s *Server) badRequest(ctx *fasthttp.RequestCtx, err error) {
 	nameRequest(ctx)
 	var tooSmall *fasthttp.ErrSmallBuffer
 	switch {
-	case errors.Is(err, fasthttp.ErrBodyTooLarge):
-		writeProblem(ctx, problem(codeBodyTooLarge, fmt.Sprintf("the body is larger than %d bytes", maxBody)))
 	case errors.As(err, &tooSmall) && !endsALine(err):
 		writeProblem(ctx, problem(codeURITooLong, fmt.Sprintf("the address is longer than the %d bytes that it may have with all headers", maxHead)))
 	case errors.As(err, &tooSmall):

@@ -237,18 +237,26 @@ func (s *Server) mayListen(c *call) bool {
 func (k *socket) read() {
 	k.conn.SetReadLimit(maxMessage)
 	k.conn.SetPongHandler(k.alive)
-	for k.alive("") == nil {
-		kind, body, err := k.conn.ReadMessage()
-		if err != nil {
-			return
-		}
-		if kind != websocket.TextMessage {
-			continue
-		}
-		if answer := k.handle(body); answer != nil && !k.reply(answer) {
-			return
-		}
+	for k.alive("") == nil && k.readOne() {
 	}
+}
+
+// readOne says whether the connection goes on.
+func (k *socket) readOne() bool {
+	kind, r, err := k.conn.NextReader()
+	if err != nil || kind != websocket.TextMessage {
+		return err == nil
+	}
+	b, err := k.server.bodies.read(r, maxMessage, k.call)
+	defer k.server.bodies.release(b)
+	if err == errNoRoom { // the client sends it again where it comes in next
+		k.end(closing{closeGoingAway, "going-away"})
+	}
+	if err != nil {
+		return false
+	}
+	answer := k.handle(b.data)
+	return answer == nil || k.reply(answer)
 }
 
 // alive lets the client be silent for a while from now, unless the socket is

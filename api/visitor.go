@@ -38,7 +38,7 @@ func (s *Server) visitorRoutes() {
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/invitation/due", id: "invitationDue", tag: tag, who: forVisitor,
 		summary: "An invitation's delay is over: whether this page is to show it"}, s.invitationDue)
 	s.raw(endpoint{method: http.MethodPost, path: "/v1/visitor/messages", id: "sendVisitorMessage", tag: tag, who: forVisitor,
-		summary: "Sends a message"}, s.describeSend, s.sendVisitorMessage)
+		summary: "Sends a message", maxBody: maxMessage}, s.describeSend, s.sendVisitorMessage)
 }
 
 // pageInput is a page view.

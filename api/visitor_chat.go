@@ -327,7 +327,7 @@ type visitorMessage struct {
 
 // sendVisitorMessage answers POST /v1/visitor/messages.
 func (s *Server) sendVisitorMessage(ctx *fasthttp.RequestCtx, c *call) error {
-	in, err := decodeMessage[visitorMessage](ctx.PostBody())
+	in, err := decodeMessage[visitorMessage](c.body)
 	if err != nil {
 		return err
 	}

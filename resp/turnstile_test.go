@@ -3,13 +3,15 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/crowd"
 )
 
 // That a crowd of pipelines leaves the leader its office is shown on real nodes: TestTightMemory in cmd/parlor.
 func TestOnlyPipelinesWaitAtTheTurnstile(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t, Config{}, newFakeStore())
-	waitFor(t, "a stint to pass", func() bool { return srv.stopwatch() > stint })
+	waitFor(t, "a stint to pass", func() bool { return srv.stopwatch() > crowd.Stint })
 	for range cap(srv.turnstile) {
 		srv.turnstile <- struct{}{}
 	}

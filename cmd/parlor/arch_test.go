@@ -27,10 +27,11 @@ var mayImport = map[string][]string{
 	"raftfsm":          {"storage", "storage/keyspace", "storage/command"},
 	"metric":           {},
 	"metric/memory":    {},
+	"crowd":            {},
 	"web":              {},
 	"web/build":        {},
 	"api":              {"core", "metric", "rules", "web", "storage/keyspace", "storage/command"},
-	"resp":             {"resp/eventloop", "resp/wire", "metric/memory", "storage/keyspace", "storage/command", "storage/redis"},
+	"resp":             {"crowd", "resp/eventloop", "resp/wire", "metric/memory", "storage/keyspace", "storage/command", "storage/redis"},
 	"resp/eventloop":   {},
 	"resp/wire":        {"storage/command"},
 	"pipeline":         {"core", "storage/keyspace", "storage/command"},
@@ -44,7 +45,7 @@ var mayImport = map[string][]string{
 	"node/stopped":     {"node/fault", "node/folder", "node/staging", "raftfsm", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node":             {"node/fault", "node/folder", "node/staging", "node/pki", "node/link", "node/transport", "raftfsm", "metric", "metric/memory", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node/doctor":      {"metric/memory"},
-	"node/server":      {"node", "node/fault", "node/folder", "node/stopped", "storage", "node/doctor", "api", "resp", "pipeline", "pipeline/webhook", "core", "web", "storage/keyspace", "storage/command", "storage/redis"},
+	"node/server":      {"node", "node/fault", "node/folder", "node/stopped", "storage", "node/doctor", "crowd", "api", "resp", "pipeline", "pipeline/webhook", "core", "web", "storage/keyspace", "storage/command", "storage/redis"},
 	"cmd/parlor":       {"metric/memory", "node", "node/fault", "node/folder", "node/staging", "node/stopped", "node/doctor", "node/server"},
 }
 

@@ -113,3 +113,18 @@ func refusalAt(t *testing.T, addr, request string) string {
 	}
 	return string(said)
 }
+
+// Browsers who fill a node do not keep Redis clients out.
+func TestBrowsersHaveRoomOfTheirOwn(t *testing.T) {
+	t.Parallel()
+	m := startGroup(t, 1, nil, "--http-connections", "100").members[0]
+	for range 100 {
+		t.Cleanup(dialRaw(t, m.http).close)
+	}
+	eventually(t, "a browser to be turned away", func() bool {
+		return strings.HasPrefix(refusalAt(t, m.http, "GET /livez HTTP/1.1\r\nHost: parlor\r\nConnection: close\r\n\r\n"), "HTTP/1.1 503 ")
+	})
+	if got := refusalAt(t, m.resp, "QUIT\r\n"); got != "+OK\r\n" {
+		t.Errorf("a client of the Redis protocol is told %q", got)
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
@@ -44,6 +45,13 @@ func limitGC() {
 // clientMemory is how many bytes Redis clients may have of what the process may hold; 0: that is
 // unknown. Rows that wait for a checkpoint take as many.
 func clientMemory() int64 { return int64(min(memory.Limit()/3, 1<<30)) }
+
+// browserMemory is how many bytes a node is to have for each connection to its HTTP port: what a hostile
+// one takes over TLS, with its socket. An ordinary one leaves most of it to the store.
+const browserMemory = 128 << 10
+
+// mostBrowsers is for how many of them the process may hold the memory; 0: that is unknown.
+func mostBrowsers() int { return int(min(memory.Limit()/browserMemory, math.MaxInt32)) }
 
 // paceGC keeps the pace of the garbage collector in proportion to what is in
 // use until ctx ends.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -39,6 +40,7 @@ type serveFlags struct {
 	demo          bool
 	formAlone     bool
 	rateLimits    bool
+	connections   uint
 	seedFile      string
 	stopWithStdin bool
 }
@@ -113,7 +115,9 @@ the certificate before goes on.`,
 	flags.StringSliceVar(&f.proxies, "trusted-proxies", nil, "networks whose X-Forwarded-For is believed, such as 10.0.0.0/8")
 	flags.BoolVar(&f.rateLimits, "rate-limits", true, "limit calls per visitor, agent and address; off only for load tests")
 	flags.BoolVar(&f.demo, "demo", false, "show the demo shop at /demo/")
-	groupFlags(flags, "Visitors and agents", "http", "public-url", "http-tls-cert", "http-tls-key", "trusted-proxies", "rate-limits", "demo")
+	flags.UintVar(&f.connections, "http-connections", 0, "browsers are turned away while so many connections are open (default 8192 for each GiB of memory)")
+	o.MostBrowsers = mostBrowsers()
+	groupFlags(flags, "Visitors and agents", "http", "public-url", "http-tls-cert", "http-tls-key", "trusted-proxies", "rate-limits", "http-connections", "demo")
 	flags.StringVar(&o.RESP, "resp", "", "listening address for the Redis protocol (default as remembered, else "+server.DefaultRESP+")")
 	flags.StringVar(&o.RESPPasswordFile, "resp-password-file", "", "file with the password that Redis clients must give")
 	flags.StringVar(&o.RESPCert, "resp-tls-cert", "", "PEM file with the certificate of the Redis protocol, which is then spoken over TLS only")
@@ -180,6 +184,7 @@ func (f *serveFlags) complete(o *server.Options, logs io.Writer) error {
 		o.Demo = "demo"
 	}
 	o.NoRateLimits = !f.rateLimits
+	o.MostBrowsers = cmp.Or(int(min(f.connections, math.MaxInt32)), o.MostBrowsers)
 	return nil
 }
 

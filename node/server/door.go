@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+
+	"github.com/parlorchat/parlor/crowd"
 )
 
 // door is where browsers come in, as long as there is room. A shortage of the
@@ -48,7 +50,7 @@ func (d *door) Accept() (net.Conn, error) {
 			d.warn("accepting an HTTP client failed, trying again", "error", err)
 			time.Sleep(shortageRest)
 		case d.room.crowded(conn):
-			d.warn("an HTTP client was turned away: too few files and connections may be open (ulimit -n, LimitNOFILE)")
+			d.warn("an HTTP client was turned away: as many connections are open as --http-connections, the memory or the limit of open files (ulimit -n, LimitNOFILE) allows", "open", d.room.most)
 			d.refused.Inc()
 			d.turnAway(conn)
 		default:
@@ -89,4 +91,18 @@ func (d *door) turnAway(conn net.Conn) {
 			_, _ = io.Copy(io.Discard, conn)
 		}
 	}()
+}
+
+// pacedDoor is a listener whose clients take turns.
+type pacedDoor struct {
+	net.Listener
+	pacer *crowd.Pacer
+}
+
+func (d pacedDoor) Accept() (net.Conn, error) {
+	conn, err := d.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return d.pacer.Pace(conn), nil
 }

@@ -16,5 +16,13 @@ const ownFiles = 128
 // newRoom is for a process that may have limit descriptors; 0: any number.
 func newRoom(limit int) room { return room{limit - min(ownFiles, limit/2)} }
 
+// atMost is for clients who are to stay out beyond so many descriptors as well; 0: no more is asked.
+func (r room) atMost(n int) room {
+	if n > 0 && (r.most == 0 || n < r.most) {
+		return room{n}
+	}
+	return r
+}
+
 // crowded says whether there is none for a client who just came.
 func (r room) crowded(conn net.Conn) bool { return r.most > 0 && lowestFree(conn) >= r.most }

@@ -103,7 +103,7 @@ func (s *server) listen() (doors, error) {
 }
 
 // guard puts limits and TLS before the doors.
-func (s *server) guard(bare doors) (d doors, err error) {
+func (s *server) guard(bare doors, pacer *crowd.Pacer) (d doors, err error) {
 	files := s.o.doorFiles()
 	https, err := s.secure(files[0], "http/1.1")
 	if err == nil {
@@ -112,7 +112,8 @@ func (s *server) guard(bare doors) (d doors, err error) {
 	if err != nil {
 		return doors{}, &fault.Error{Code: fault.Invalid, Message: err.Error()}
 	}
-	d.http, d.resp = s.keepRoom(boundUnsent(bare.http), files[0]), boundUnsent(bare.resp)
+	d.resp = boundedDoor{bare.resp, forRedis()}
+	d.http = pacedDoor{s.keepRoom(boundedDoor{bare.http, forBrowsers()}, files[0]), pacer}
 	if https != nil {
 		d.http = httpsDoor{d.http, https}
 	}
@@ -126,7 +127,7 @@ func (s *server) keepRoom(ln net.Listener, f doorFiles) net.Listener {
 	if f.cert != "" || f.key != "" {
 		refusal = ""
 	}
-	return newDoor(ln, s.room, refusal, s.metrics.NewCounter("parlor_http_connections_refused_total"), s.log)
+	return newDoor(ln, s.room.atMost(s.o.MostBrowsers), refusal, s.metrics.NewCounter("parlor_http_connections_refused_total"), s.log)
 }
 
 // open takes the data folder and makes the parts.
@@ -194,7 +195,12 @@ func (s *server) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer bare.close()
-	doors, err := s.guard(bare)
+	pacer, err := crowd.NewPacer()
+	if err != nil {
+		return err
+	}
+	defer pacer.Close()
+	doors, err := s.guard(bare, pacer)
 	if err != nil {
 		return err
 	}

@@ -5,4 +5,4 @@ package server
 import "net"
 
 // boundUnsent does nothing: how much is kept for a client who does not read is up to the system.
-func boundUnsent(ln net.Listener) net.Listener { return ln }
+func boundUnsent(*net.TCPConn, int) error { return nil }

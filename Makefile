@@ -76,7 +76,7 @@ crowded: ## a node with GB=4 of values on a disk that has no room to compact the
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
 	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v
 
-strangers: ## thousands at the HTTP port of a leader with 1 GB: handshakes, pipelines, bodies that do not end (Linux)
+strangers: ## thousands without a password at a leader with 1 GB: handshakes, pipelines, bodies that do not end (Linux)
 	PARLOR_STRANGERS=25 go test ./cmd/parlor -run 'TestStrangers$$' -count=1 -timeout 20m -v
 
 large-keys: ## how long single commands on keys of a million elements stop the state machine

@@ -19,9 +19,9 @@ const pollerBatch = 128
 // the turnstile, and a follower's answer behind it. Therefore, now and then, nobody passes until
 // the poller has got to the end of that line: to a pipe that was written to just then.
 type Pacer struct {
-	tickets chan bool // those left of this round; true: the last
+	turnstile *Turnstile
 
-	// Of who has the last ticket:
+	// Of who pauses:
 	unpolled int // so many have passed since the pipe was written to
 	r, w     *os.File
 }
@@ -32,8 +32,8 @@ func NewPacer() (*Pacer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making a pipe to pace clients by: %w", err)
 	}
-	p := &Pacer{tickets: make(chan bool, roomOfARound()), r: r, w: w}
-	p.handOut()
+	p := &Pacer{r: r, w: w}
+	p.turnstile = newTurnstile(p.pause)
 	return p, nil
 }
 
@@ -42,26 +42,16 @@ func (p *Pacer) Close() error { return errors.Join(p.r.Close(), p.w.Close()) }
 
 // Pace gives a connection whose Read waits for its turn when something has come, at most once in a Stint: whatever
 // work that leads to, be it requests, frames of a WebSocket or records of TLS. One may read at a time.
-func (p *Pacer) Pace(conn net.Conn) net.Conn { return &pacedConn{Conn: conn, pacer: p} }
+func (p *Pacer) Pace(conn net.Conn) net.Conn { return &pacedConn{Conn: conn, turnstile: p.turnstile} }
 
-// pass takes a ticket. Who gets the last one of a round lets all others run before he hands out the next.
-func (p *Pacer) pass() {
-	if last := <-p.tickets; !last {
+// pause is that of the turnstile.
+func (p *Pacer) pause() {
+	if p.unpolled += cap(p.turnstile.tickets); p.unpolled < pollerBatch {
+		runtime.Gosched()
 		return
 	}
-	if p.unpolled += cap(p.tickets); p.unpolled >= pollerBatch {
-		p.unpolled = 0
-		p.awaitPoller()
-	} else {
-		runtime.Gosched()
-	}
-	p.handOut()
-}
-
-func (p *Pacer) handOut() {
-	for left := cap(p.tickets); left > 0; left-- {
-		p.tickets <- left == 1
-	}
+	p.unpolled = 0
+	p.awaitPoller()
 }
 
 // awaitPoller returns at once if the pipe is closed, or is none that the poller watches.
@@ -83,14 +73,14 @@ func (p *Pacer) awaitPoller() {
 
 type pacedConn struct {
 	net.Conn
-	pacer  *Pacer
-	passed time.Time
+	turnstile *Turnstile
+	passed    time.Time
 }
 
 func (c *pacedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 && time.Since(c.passed) >= Stint {
-		c.pacer.pass()
+		c.turnstile.Pass()
 		c.passed = time.Now()
 	}
 	return n, err

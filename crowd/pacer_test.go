@@ -75,9 +75,9 @@ func TestAConnectionPassesOnceInAStint(t *testing.T) {
 	conn := p.Pace(eager{}).(*pacedConn)
 	for passed, tickets := range map[time.Duration]int{-Stint: 1, time.Hour: 0} {
 		conn.passed = time.Now().Add(passed)
-		before := len(p.tickets)
-		if _, _ = conn.Read([]byte{0}); before-len(p.tickets) != tickets {
-			t.Errorf("having passed %v from now it takes %d tickets", passed, before-len(p.tickets))
+		before := len(p.turnstile.tickets)
+		if _, _ = conn.Read([]byte{0}); before-len(p.turnstile.tickets) != tickets {
+			t.Errorf("having passed %v from now it takes %d tickets", passed, before-len(p.turnstile.tickets))
 		}
 	}
 }

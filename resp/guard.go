@@ -38,8 +38,9 @@ type guardConn struct {
 	stats   *Stats
 	gate    *gate
 	batches *longBatches
-	socket  eventloop.Socket // nil: Conn is not one, and so never rests
-	handed  chan struct{}    // capacity 1: the goroutine is to serve the connection again
+	socket  eventloop.Socket   // nil: Conn is not one, and so never rests
+	handed  chan struct{}      // capacity 1: the goroutine is to serve the connection again
+	giveWay func(commands int) // that of the session
 	out     *outbox
 	ended   chan struct{} // closed when the socket is
 
@@ -138,7 +139,7 @@ func (g *guardConn) reuse(batch [][][]byte) {
 // completely. While there is none, the connection rests, and what comes is
 // served elsewhere as long as that need not wait.
 func (g *guardConn) nextBatch() error {
-	for {
+	for filled := false; ; {
 		if g.ending.Load() { // the client has still to read the last replies
 			g.lingers.Store(true)
 			return io.EOF
@@ -164,9 +165,13 @@ func (g *guardConn) nextBatch() error {
 		case g.rests():
 			<-g.handed
 		default:
+			if filled {
+				g.giveWay(0)
+			}
 			if err := g.fill(true); err != nil {
 				return g.readError(err)
 			}
+			filled = true
 		}
 	}
 }

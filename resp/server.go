@@ -14,41 +14,40 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/resp/eventloop"
 	"github.com/tidwall/redcon"
 )
 
 // Server serves clients of the Redis protocol from one Store.
 type Server struct {
-	config    Config
-	store     Store
-	log       *slog.Logger
-	catalog   *catalog
-	stats     Stats
-	live      *settings
-	slow      *slowlog
-	latency   latency
-	failures  failures
-	backlog   *backlog
-	batches   longBatches
-	turnstile crowd.Turnstile
-	gate      *gate
-	exit      *gate // of replies
-	labour    *gate // of work for the state machine
-	rates     rates
-	memory    memoryPeak
-	paused    pause
-	hub       *hub
-	ledAt     atomic.Int64 // when the group was asked last, by the stopwatch, what it has answered
-	ledFor    time.Duration
-	pubsub    *pubsub
-	tracking  *tracking
-	events    keyEvents
-	acl       *acl
-	monitors  monitors
-	implied   *aclUser // default, where nobody has defined it
-	started   time.Time
+	config     Config
+	store      Store
+	log        *slog.Logger
+	catalog    *catalog
+	stats      Stats
+	live       *settings
+	slow       *slowlog
+	latency    latency
+	failures   failures
+	backlog    *backlog
+	batches    longBatches
+	turnstiles turnstiles
+	gate       *gate
+	exit       *gate // of replies
+	labour     *gate // of work for the state machine
+	rates      rates
+	memory     memoryPeak
+	paused     pause
+	hub        *hub
+	ledAt      atomic.Int64 // when the group was asked last, by the stopwatch, what it has answered
+	ledFor     time.Duration
+	pubsub     *pubsub
+	tracking   *tracking
+	events     keyEvents
+	acl        *acl
+	monitors   monitors
+	implied    *aclUser // default, where nobody has defined it
+	started    time.Time
 
 	loopback bool // only this machine can reach the listener
 	listener net.Listener
@@ -111,7 +110,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 		runID:    fortyDigits(rand.Text()),
 	}
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
-	s.batches.limit, s.turnstile = &s.live.clientMemory, crowd.NewTurnstile()
+	s.batches.limit, s.turnstiles = &s.live.clientMemory, newTurnstiles()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
 	s.labour = newGate(labourWidth, 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }

@@ -50,7 +50,7 @@ type session struct {
 	leaderless bool      // a command of this batch has waited for the group in vain
 	unsettled  bool      // nobody knows what became of its last write
 	run        run
-	passed     time.Duration // by the stopwatch, when it has passed the turnstile
+	passed     time.Duration // by the stopwatch, when it has passed a turnstile
 	tried      time.Duration // that a command which waits has been carried out for
 	waited     time.Duration // of the local command under way: for the group
 	random     *rand.Rand
@@ -93,7 +93,7 @@ func newSession(server *Server, guard *guardConn, id int64) *session {
 	s.queued.Store(-1)
 	s.lastUsed.Store(int64(s.server.stopwatch()))
 	s.run.s, s.run.answered = s, firstOfSession
-	s.onCaughtUp = s.caughtUp
+	s.onCaughtUp, guard.giveWay = s.caughtUp, s.giveWay
 	if guard.socket != nil {
 		guard.socket.Serve(s.ready)
 	}

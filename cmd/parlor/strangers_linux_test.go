@@ -25,11 +25,20 @@ import (
 	"time"
 )
 
-// strangers are a crowd at the HTTP port, which asks nobody for a password.
+// frontDoor is where strangers come in.
+type frontDoor int
+
+const (
+	atHTTP frontDoor = iota
+	atHTTPS
+	atRESP
+)
+
+// strangers are a crowd that knows no password.
 type strangers struct {
 	name    string
 	clients int
-	https   bool
+	at      frontDoor
 	// do is what one does on a connection, again and again while it says true; then he comes anew.
 	do func(v *visit) bool
 }
@@ -41,7 +50,10 @@ type visit struct {
 	token string // of a visitor
 }
 
-const pageView = `{"site":"demo","url":"https://shop.example/"`
+const (
+	pageView          = `{"site":"demo","url":"https://shop.example/"`
+	strangersPassword = "what they do not know"
+)
 
 func crowdsOfStrangers() []strangers {
 	ask := func(times int, line, body string) func(*visit) bool {
@@ -73,20 +85,29 @@ func crowdsOfStrangers() []strangers {
 			return false
 		}
 	}
+	pings := []byte(strings.Repeat("PING\r\n", 500))
+	ping := func(v *visit) bool {
+		_, err := v.Write(pings)
+		for i := 0; i < 500 && err == nil; i++ {
+			_, err = v.in.ReadSlice('\n')
+		}
+		return err == nil
+	}
 	return []strangers{
-		{"hellos of TLS", 5000, true, greet},
-		{"pages", 10_000, false, ask(1, "GET /console/", "")},
-		{"pipelines of 100 requests", 5000, false, ask(100, "GET /livez", "")},
-		{"metrics", 5000, false, ask(1, "GET /metrics", "")},
-		{"page views of 60 KB", 5000, false, ask(1, "POST /v1/visitor/page", pageView+`,"x":[`+strings.Repeat("1,", 30_000)+"1]}")},
-		{"answers that are not read", 18_000, false, func(v *visit) bool {
+		{"pipelines of 500 commands", 5000, atRESP, ping},
+		{"hellos of TLS", 5000, atHTTPS, greet},
+		{"pages", 10_000, atHTTP, ask(1, "GET /console/", "")},
+		{"pipelines of 100 requests", 5000, atHTTP, ask(100, "GET /livez", "")},
+		{"metrics", 5000, atHTTP, ask(1, "GET /metrics", "")},
+		{"page views of 60 KB", 5000, atHTTP, ask(1, "POST /v1/visitor/page", pageView+`,"x":[`+strings.Repeat("1,", 30_000)+"1]}")},
+		{"answers that are not read", 18_000, atHTTP, func(v *visit) bool {
 			_ = v.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
 			_, err := io.WriteString(v, strings.Repeat(request("GET /v1/openapi.json", 0), 1000))
 			return err == nil
 		}},
-		{"bodies that do not end", 18_000, false, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
-		{"bodies that do not end, over TLS", 18_000, true, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
-		{"messages of sockets that do not end", 18_000, false, stall(func(v *visit) string {
+		{"bodies that do not end", 18_000, atHTTP, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
+		{"bodies that do not end, over TLS", 18_000, atHTTPS, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
+		{"messages of sockets that do not end", 18_000, atHTTP, stall(func(v *visit) string {
 			return "GET /v1/visitor/socket HTTP/1.1\r\nHost: parlor\r\nAuthorization: Bearer " + v.token + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
 				"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n\x81\xfe\xff\xff\x00\x00\x00\x00" // a text of 65 535 bytes
 		})},
@@ -129,7 +150,7 @@ func (g *localGroup) turnToHTTPS(t *testing.T) {
 		}
 	}
 	for _, m := range g.members {
-		eventually(t, "a page view over HTTPS", func() bool { return strangers{https: true}.becomeVisitor(t.Context(), m.http) != "" })
+		eventually(t, "a page view over HTTPS", func() bool { return strangers{at: atHTTPS}.becomeVisitor(t.Context(), m.http) != "" })
 	}
 }
 
@@ -143,24 +164,37 @@ func TestStrangers(t *testing.T) {
 	if addr := os.Getenv("PARLOR_WRITER"); addr != "" {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second)
 		defer cancel()
-		writeBeside(ctx, t, &member{resp: addr})
+		c := dialRaw(t, addr)
+		c.send("AUTH", strangersPassword)
+		c.flush(t, 1)
+		writeBeside(ctx, t, c)
 		return
 	}
 	t.Setenv("GOMEMLIMIT", "768MiB") // what a node sets for itself where it has 1 GB
 	for _, crowd := range crowdsOfStrangers() {
 		t.Run(crowd.name, func(t *testing.T) {
 			g := startGroup(t, 3, demoSite(), "--rate-limits=false")
-			if crowd.https {
+			if crowd.at == atHTTPS {
 				g.turnToHTTPS(t)
 			}
 			leader := g.leader(t)
-			addr := leader.http
+			admin := dialRaw(t, leader.resp)
+			defer admin.close()
+			admin.send("ACL", "SETUSER", "default", "resetpass", ">"+strangersPassword)
+			admin.flush(t, 1)
+			addr, token := leader.http, crowd.becomeVisitor(t.Context(), leader.http)
+			if token == "" {
+				t.Fatal("a page view before the crowd has failed")
+			}
+			if crowd.at == atRESP {
+				addr = leader.resp
+			}
 			memory, sockets, term := watchMemory(t, leader), watchSockets(t, addr), termOf(t, leader)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second)
 			defer cancel()
 			var beside sync.WaitGroup
 			beside.Go(func() { writeApart(t, leader) })
-			done := crowd.run(ctx, t, addr)
+			done := crowd.run(ctx, addr, token)
 			beside.Wait()
 			t.Logf("done %d times; at most %d MB at the leader and %d in its sockets", done, memory.most()>>20, sockets.Load()>>20)
 			if memory.most()+sockets.Load() > 1<<30 {
@@ -169,7 +203,7 @@ func TestStrangers(t *testing.T) {
 			if termOf(t, leader) != term {
 				t.Error("the leader has lost its office")
 			}
-			eventually(t, "a page view after the crowd has gone", func() bool { return crowd.becomeVisitor(t.Context(), addr) != "" })
+			eventually(t, "a page view after the crowd has gone", func() bool { return crowd.becomeVisitor(t.Context(), leader.http) != "" })
 		})
 	}
 }
@@ -185,11 +219,7 @@ func writeApart(t *testing.T, at *member) {
 }
 
 // run says how often the strangers have done what they do.
-func (s strangers) run(ctx context.Context, t *testing.T, addr string) int64 {
-	token := s.becomeVisitor(ctx, addr)
-	if token == "" {
-		t.Error("a page view before the crowd has failed")
-	}
+func (s strangers) run(ctx context.Context, addr, token string) int64 {
 	var all sync.WaitGroup
 	var done atomic.Int64
 	for range s.clients {
@@ -218,7 +248,7 @@ func (s strangers) come(ctx context.Context, addr string, fn func(*visit)) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	v := &visit{Conn: conn}
-	if s.https {
+	if s.at == atHTTPS {
 		v.Conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, DynamicRecordSizingDisabled: true})
 	}
 	v.in = bufio.NewReader(v.Conn)

@@ -366,7 +366,7 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 		}
 	})
 	if l.killAt == 0 {
-		all.Go(func() { writeBeside(ctx, t, leader) })
+		all.Go(func() { writeBeside(ctx, t, dialRaw(t, leader.resp)) })
 	}
 	line := rate.NewLimiter(rate.Limit(l.line), 1<<20)
 	for client := range l.clients {
@@ -400,9 +400,8 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 	return good.Load(), bad.Load()
 }
 
-// writeBeside tells how a load is for somebody else, who writes a little until ctx ends.
-func writeBeside(ctx context.Context, t *testing.T, at *member) {
-	c := dialRaw(t, at.resp)
+// writeBeside tells how a load is for somebody else, who writes a little until ctx ends, and then closes c.
+func writeBeside(ctx context.Context, t *testing.T, c *rawClient) {
 	defer c.close()
 	var took []time.Duration
 	failed := 0

@@ -4,5 +4,6 @@ package server
 
 import "net"
 
-// boundUnsent does nothing: how much is kept for a client who does not read is up to the system.
-func boundUnsent(*net.TCPConn, int) error { return nil }
+// boundUnread and boundUnsent do nothing: how much is kept for a client is up to the system.
+func boundUnread(ln net.Listener, _ int) net.Listener { return ln }
+func boundUnsent(ln net.Listener, _ int) net.Listener { return ln }

@@ -103,8 +103,8 @@ func (s *server) listen() (doors, error) {
 }
 
 // guard puts limits and TLS before the doors.
-func (s *server) guard(bare doors, pacer *crowd.Pacer) (d doors, err error) {
-	files := s.o.doorFiles()
+func (s *server) guard(bare doors, pacer *crowd.Pacer) (doors, error) {
+	d, files := boundBuffers(bare), s.o.doorFiles()
 	https, err := s.secure(files[0], "http/1.1")
 	if err == nil {
 		d.respTLS, err = s.secure(files[1])
@@ -112,8 +112,7 @@ func (s *server) guard(bare doors, pacer *crowd.Pacer) (d doors, err error) {
 	if err != nil {
 		return doors{}, &fault.Error{Code: fault.Invalid, Message: err.Error()}
 	}
-	d.resp = boundedDoor{bare.resp, forRedis()}
-	d.http = pacedDoor{s.keepRoom(boundedDoor{bare.http, forBrowsers()}, files[0]), pacer}
+	d.http = pacedDoor{s.keepRoom(d.http, files[0]), pacer}
 	if https != nil {
 		d.http = httpsDoor{d.http, https}
 	}

@@ -68,11 +68,15 @@ func main() {
 	fanout := flag.Bool("fanout", false, "with -single: messages to subscribers, rounds of -seconds")
 	turns := flag.Bool("turns", false, "with -single: pipelines that turn from writing to reading, and workers of a queue, rounds of -seconds")
 	lasting := flag.Bool("lasting", false, "one node beside one Redis instead, under loads that take away what they write, for -seconds each")
+	secure := flag.Bool("tls", false, "one node beside one Redis instead, both over TLS, in rounds of -requests")
 	only := regexp.MustCompile("")
 	flag.TextVar(only, "only", only, "measure rows alone whose names match this regular expression")
 	flag.Parse()
 	if *lasting {
 		end(compareLasting(*binary, time.Duration(*seconds)*time.Second))
+	}
+	if *secure {
+		end(compareOverTLS(*binary, *rounds, *requests))
 	}
 	if *single {
 		compare := func() error { return compareSingle(smallLoads(), *rounds, *requests) }

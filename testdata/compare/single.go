@@ -120,9 +120,14 @@ const nodePort = basePort + 80
 
 func (n *parlorNode) addr() string { return fmt.Sprintf("127.0.0.1:%d", nodePort) }
 
+// serveArgs start a node that has its data below dir.
+func serveArgs(dir string) []string {
+	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+	return []string{"serve", "--data-dir", filepath.Join(dir, "node"), "--resp", at(nodePort), "--http", at(nodePort + 1), "--cluster", at(nodePort + 2)}
+}
+
 func (n *parlorNode) start(dir string) error {
-	if err := n.launch(dir, n.binary, "serve", "--data-dir", filepath.Join(dir, "node"), "--resp", n.addr(),
-		"--http", fmt.Sprintf("127.0.0.1:%d", nodePort+1), "--cluster", fmt.Sprintf("127.0.0.1:%d", nodePort+2)); err != nil {
+	if err := n.launch(dir, n.binary, serveArgs(dir)...); err != nil {
 		return err
 	}
 	return eventually(func() error {

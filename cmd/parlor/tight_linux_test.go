@@ -425,7 +425,14 @@ func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
 	defer c.close()
 	c.send("SET", "k", strings.Repeat("v", 100<<10))
 	c.flush(t, 1)
-	for addr, request := range map[string]string{m.resp: "GET k\r\n", m.http: "GET /v1/openapi.json HTTP/1.1\r\nHost: parlor\r\n\r\n"} {
+	for _, door := range []struct {
+		addr, request string
+		least, most   int64
+	}{
+		{m.resp, "GET k\r\n", 100 << 10, 512 << 10},
+		{m.http, "GET /v1/openapi.json HTTP/1.1\r\nHost: parlor\r\n\r\n", 12 << 10, 128 << 10},
+	} {
+		addr, request := door.addr, door.request
 		deaf := dialRaw(t, addr)
 		defer deaf.close()
 		if _, err := io.WriteString(deaf.conn, strings.Repeat(request, 200)); err != nil {
@@ -434,9 +441,9 @@ func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
 		var kept, before int64
 		eventually(t, "the socket to be full", func() bool {
 			before, kept = kept, inSockets(addr)
-			return kept > 100<<10 && kept == before
+			return kept > door.least && kept == before
 		})
-		if kept > 512<<10 {
+		if kept > door.most {
 			t.Errorf("%d KB wait in the socket of who has sent %q", kept>>10, request)
 		}
 	}

@@ -114,7 +114,7 @@ func (s *server) guard(bare doors, pacer *crowd.Pacer) (doors, error) {
 	}
 	d.http = pacedDoor{s.keepRoom(d.http, files[0]), pacer}
 	if https != nil {
-		d.http = httpsDoor{d.http, https}
+		d.http = newHTTPSDoor(d.http, https)
 	}
 	return d, nil
 }

@@ -273,19 +273,42 @@ func newHandshakes(set *metrics.Set) *crowd.Handshakes {
 // httpsDoor is a listener whose connections speak TLS.
 type httpsDoor struct {
 	net.Listener
-	tls *crowd.TLS
+	tls  *crowd.TLS
+	open context.Context // ends at Close
+	shut context.CancelFunc
 }
 
-func (d httpsDoor) Accept() (net.Conn, error) {
+func newHTTPSDoor(ln net.Listener, secure *crowd.TLS) *httpsDoor {
+	d := &httpsDoor{Listener: ln, tls: secure}
+	d.open, d.shut = context.WithCancel(context.Background())
+	return d
+}
+
+// Close ends the handshakes that are under way, too. The HTTP server does not know of them yet, and would wait.
+func (d *httpsDoor) Close() error {
+	d.shut()
+	return d.Listener.Close()
+}
+
+func (d *httpsDoor) Accept() (net.Conn, error) {
 	raw, err := d.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &httpsConn{d.tls.Server(raw)}, nil
+	return &httpsConn{d.tls.Server(raw), d}, nil
 }
 
 // httpsConn answers who has typed http:// for https://.
-type httpsConn struct{ *crowd.Conn }
+type httpsConn struct {
+	*crowd.Conn
+	door *httpsDoor
+}
+
+// Handshake is what the HTTP server calls first.
+func (c *httpsConn) Handshake() error {
+	defer context.AfterFunc(c.door.open, func() { _ = c.Close() })()
+	return c.Conn.Handshake()
+}
 
 const plainAnswer = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: 54\r\n\r\n" +
 	"This port speaks HTTPS: use https:// in the address.\r\n"

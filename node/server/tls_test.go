@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/node/doctor"
 )
 
@@ -155,7 +157,7 @@ func TestACertificateIsExchangedUnderOpenConnections(t *testing.T) {
 	s.handshakes = newHandshakes(s.metrics)
 	https, err := s.secure(doorFiles{"HTTP", f.cert, f.key}, "http/1.1")
 	f.must(err)
-	door := httpsDoor{plain, https}
+	door := newHTTPSDoor(plain, https)
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") })}
 	go func() { _ = srv.Serve(door) }()
 	t.Cleanup(func() { _ = srv.Close() })
@@ -234,5 +236,28 @@ func TestACertificateIsExchangedUnderOpenConnections(t *testing.T) {
 	if conn, err := tls.Dial("tcp", plain.Addr().String(), &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}); err == nil {
 		conn.Close()
 		t.Error("TLS 1.1 is spoken")
+	}
+}
+
+// A node that stops does not wait for who has connected and says nothing.
+func TestHandshakesEndWithTheDoor(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	door := newHTTPSDoor(ln, crowd.NewTLS(new(tls.Config), crowd.NewHandshakes(1)))
+	silent, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	conn, err := door.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	go door.Close()
+	if err := conn.(*httpsConn).Handshake(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("the handshake has ended with %v", err)
 	}
 }

@@ -50,8 +50,8 @@ func (bs *bodies) read(r io.Reader, limit int64, c *call) (b body, err error) {
 func (bs *bodies) release(b body) { bs.taken.Add(-b.counted) }
 
 // withBody runs fn with the body of a call that was let in.
-func (s *Server) withBody(ctx *fasthttp.RequestCtx, c *call, limit int64, fn func(c *call) error) error {
-	stream, announced := ctx.RequestBodyStream(), ctx.Request.Header.ContentLength()
+func (s *Server) withBody(ctx *fasthttp.RequestCtx, e *endpoint, c *call, fn func(c *call) error) error {
+	stream, announced, limit := ctx.RequestBodyStream(), ctx.Request.Header.ContentLength(), e.bodyLimit()
 	if stream == nil || announced == 0 {
 		return fn(c)
 	}
@@ -67,6 +67,11 @@ func (s *Server) withBody(ctx *fasthttp.RequestCtx, c *call, limit int64, fn fun
 		return problem(codeInvalidRequest, "the body has not come whole, or is not valid HTTP")
 	case int64(len(b.data)) > limit:
 		return bodyTooLarge(limit)
+	}
+	if c.agent != nil { // or who has stolen a session could keep calls open, to be carried out after it is ended
+		if err := s.authenticate(ctx, c, e.who); err != nil {
+			return err
+		}
 	}
 	c.body = b.data
 	return fn(c)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -108,4 +109,22 @@ func TestLongBodiesOfStrangersShareABudget(t *testing.T) {
 	}
 	eventually(t, "the strangers to be gone", func() bool { return w.servers[0].InBodies() == api.LongBodies-2*limit })
 	visitor.do("POST", "/v1/visitor/messages", long("v1")).ok()
+}
+
+func TestASessionThatEndsWhileABodyComesDoesNothing(t *testing.T) {
+	w := newWorld(t, 1) // by itself: the stacks are those of all tests
+	alice := w.login("alice")
+	body := `{"id":"backdoor"}`
+	conn := w.say(fmt.Sprintf("POST /v1/departments HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n{", alice.token, len(body)))
+	eventually(t, "the call to wait for its body", func() bool {
+		stacks := make([]byte, 1<<20)
+		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "api.(*bodies).read(")
+	})
+	alice.do("POST", "/v1/logout", nil).ok()
+	if _, err := io.WriteString(conn, body[1:]); err != nil {
+		t.Fatal(err)
+	}
+	if answer, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || answer.StatusCode != http.StatusUnauthorized {
+		t.Errorf("the call is answered %+v, %v", answer, err)
+	}
 }

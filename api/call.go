@@ -39,7 +39,7 @@ type call struct {
 	key            string // Idempotency-Key
 
 	visitor *visitorClaims // forVisitor; forNewcomer: nil if he has no token
-	agent   *core.Agent    // forAgent, forAdmin: as of the beginning of the call
+	agent   *core.Agent    // forAgent, forAdmin: as of when all of the request had come
 	session string         // SHA-256 of the agent's token, in hex
 
 	body  []byte // empty: there is none
@@ -61,7 +61,7 @@ const (
 func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) error) {
 	c, err := s.gate(ctx, e.who)
 	if err == nil {
-		err = s.withBody(ctx, c, e.bodyLimit(), fn)
+		err = s.withBody(ctx, e, c, fn)
 	}
 	if err != nil {
 		writeProblem(ctx, s.problemOf(ctx, err))

@@ -83,6 +83,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} requests a second fail"
           do: "its log has each with its request id"
+      - alert: ParlorVisitorsTurnedAway
+        expr: rate(parlor_http_connections_refused_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for more connections of browsers"
+          do: "look who holds them (ss -tn); docs/configuration.md, Connections"
       - alert: ParlorConsumerBehind
         expr: parlor_pipeline_pending_events > 1000
         for: 15m

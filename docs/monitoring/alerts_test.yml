@@ -59,3 +59,13 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="ParlorSlowDisk", alertstate="firing", instance="a", severity="warning"}'
             value: 1
+  - interval: 1m
+    input_series:
+      - {series: 'parlor_http_connections_refused_total{job="parlor", instance="a"}', values: "0+5x20"}
+      - {series: 'parlor_http_connections_refused_total{job="parlor", instance="b"}', values: "0+0x10 500+0x10"}
+    promql_expr_test:
+      - expr: ALERTS{alertname="ParlorVisitorsTurnedAway", alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="ParlorVisitorsTurnedAway", alertstate="firing", instance="a", job="parlor", severity="warning"}'
+            value: 1

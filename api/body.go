@@ -38,9 +38,11 @@ func (bs *bodies) read(r io.Reader, limit int64, c *call) (b body, err error) {
 		return b, err
 	}
 	if c.agent == nil {
-		if b.counted = limit; bs.taken.Add(limit) > longBodies {
-			return b, errNoRoom
+		if bs.taken.Add(limit) > longBodies {
+			bs.taken.Add(-limit)
+			return body{}, errNoRoom
 		}
+		b.counted = limit
 	}
 	rest, err := io.ReadAll(io.LimitReader(r, limit-shortBody))
 	b.data = append(b.data, rest...)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"io"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -250,6 +251,7 @@ func (k *socket) readOne() bool {
 	b, err := k.server.bodies.read(r, maxMessage, k.call)
 	defer k.server.bodies.release(b)
 	if err == errNoRoom { // the client sends it again where it comes in next
+		_, _ = io.Copy(io.Discard, r) // closed with that unread, the connection would be reset
 		k.end(closing{closeGoingAway, "going-away"})
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ func NewTLS(config *tls.Config, turns *Handshakes) *TLS {
 	config = config.Clone()
 	// This is called when the client's hello is whole, before anything is computed for it.
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		return nil, hello.Conn.(*underlay).begin()
+		return nil, hello.Conn.(*underlay).await(false)
 	}
 	return &TLS{config: config, turns: turns}
 }
@@ -72,8 +72,6 @@ type underlay struct {
 	closed    chan struct{}
 	closeOnce sync.Once
 }
-
-func (u *underlay) begin() error { return u.await(false) }
 
 func (u *underlay) await(begun bool) error {
 	err := u.turns.await(begun, u.closed)

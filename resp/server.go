@@ -248,7 +248,7 @@ func (s *Server) pause(d time.Duration) {
 // for two processors with what it leads to.
 func loopsFor(processors int) int { return min(max(processors/2, 1), 8) }
 
-// looped is secured by way of an event loop, if the connection can have one.
+// looped gives the connection to an event loop, if it is one that can be, and puts TLS on it where that is spoken.
 func (s *Server) looped(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok || s.loops == nil {

@@ -2,41 +2,47 @@ package resp
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/parlorchat/parlor/crowd"
 )
 
-// That crowds leave the leader its office is shown on real nodes: TestTightMemory and TestStrangers in cmd/parlor.
+// Nobody waits where another kind does. That crowds leave the leader its office is shown on
+// real nodes: TestTightMemory and TestStrangers in cmd/parlor.
 func TestEachKindOfClientHasItsTurnstile(t *testing.T) {
 	t.Parallel()
-	pipeline := strings.Repeat(frame("CLIENT", "GETNAME"), 2)
 	for _, c := range []struct {
 		name, sent string
 		known      bool
-		at         func(*turnstiles) *func()
+		want       string
 	}{
-		{"a stranger's command", frame("PING"), false, func(t *turnstiles) *func() { return &t.strangers }},
-		{"a stranger's empty lines", "\r\n\r\n", false, func(t *turnstiles) *func() { return &t.strangers }},
-		{"a command that the loop does not serve", frame("MULTI"), true, func(t *turnstiles) *func() { return &t.singles }},
-		{"a pipeline", frame("MULTI") + pipeline, true, func(t *turnstiles) *func() { return &t.pipelines }},
+		{"a stranger's command", frame("PING"), false, "strangers"},
+		{"a stranger's empty lines", "\r\n\r\n", false, "strangers"},
+		{"a command that the loop does not serve", frame("MULTI"), true, "singles"},
+		{"a pipeline", frame("MULTI") + strings.Repeat(frame("CLIENT", "GETNAME"), 2), true, "pipelines"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			srv, err := New(Config{Addr: "127.0.0.1:0", Password: "pw"}, newFakeStore(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			var passed atomic.Int64
-			*c.at(&srv.turnstiles) = func() { passed.Add(1) }
+			passed := make(chan string, 16)
+			at := func(name string) func() { return func() { passed <- name } }
+			srv.turnstiles = turnstiles{at("strangers"), at("singles"), at("pipelines")}
 			client := dial(t, serve(t, srv).Addr())
 			if c.known {
 				client.want("+OK", "AUTH", "pw")
 			}
+			for len(passed) > 0 {
+				<-passed
+			}
 			since := srv.stopwatch()
 			waitFor(t, "a stint to pass", func() bool { return srv.stopwatch()-since > crowd.Stint })
 			client.write(c.sent)
-			waitFor(t, "the client to pass", func() bool { return passed.Load() > 0 })
+			waitFor(t, "the client to pass", func() bool { return len(passed) > 0 })
+			if got := <-passed; got != c.want {
+				t.Errorf("he waits among the %s", got)
+			}
 		})
 	}
 }

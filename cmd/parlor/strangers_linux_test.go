@@ -51,8 +51,8 @@ type visit struct {
 }
 
 const (
-	pageView          = `{"site":"demo","url":"https://shop.example/"`
-	strangersPassword = "what they do not know"
+	pageView     = `{"site":"demo","url":"https://shop.example/"`
+	respPassword = "what they do not know"
 )
 
 func crowdsOfStrangers() []strangers {
@@ -165,7 +165,7 @@ func TestStrangers(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second)
 		defer cancel()
 		c := dialRaw(t, addr)
-		c.send("AUTH", strangersPassword)
+		c.send("AUTH", respPassword)
 		c.flush(t, 1)
 		writeBeside(ctx, t, c)
 		return
@@ -180,7 +180,7 @@ func TestStrangers(t *testing.T) {
 			leader := g.leader(t)
 			admin := dialRaw(t, leader.resp)
 			defer admin.close()
-			admin.send("ACL", "SETUSER", "default", "resetpass", ">"+strangersPassword)
+			admin.send("ACL", "SETUSER", "default", "resetpass", ">"+respPassword)
 			admin.flush(t, 1)
 			addr, token := leader.http, crowd.becomeVisitor(t.Context(), leader.http)
 			if token == "" {

@@ -46,12 +46,12 @@ type Options struct {
 	RESPPassword string // what AUTH must give; empty: clients of this machine only
 	HTTPCert     string // PEM files; if set, HTTP is spoken over TLS only. They are read again when they change
 	HTTPKey      string
-	MostBrowsers int    // nobody comes in at the HTTP port while so many connections of any kind are open; 0: any number
 	RESPCert     string // the same for the Redis protocol
 	RESPKey      string
 	RESPSettings []string // names and values in turn, as CONFIG SET takes them
 	RESPDebug    bool     // allow DEBUG, for test suites
 	RESPMemory   int64    // bytes that all Redis clients may have unless RESPSettings say otherwise; 0: 1 GiB
+	MostBrowsers int      // nobody comes in at the HTTP port while so many connections of any kind are open; 0: any number
 
 	// RESPPasswordFile is where ReadPassword finds RESPPassword.
 	RESPPasswordFile string

@@ -174,7 +174,7 @@ func TestNothingThatComesIsMissed(t *testing.T) {
 		for who := range 20 {
 			clients.Go(func() {
 				random := rand.New(rand.NewPCG(uint64(who), 1))
-				for range 5 {
+				for range 10 {
 					c, client := connect(t, g)
 					talk(t, c, client, random)
 				}

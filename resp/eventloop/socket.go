@@ -18,9 +18,9 @@ type Socket interface {
 	// Memory is how many bytes it keeps in buffers of its own. Any goroutine may ask.
 	Memory() int
 
+	plain() *Conn
 	// outgoing gives what has to be written to the plain connection next for b; went
 	// is told how much of that was, and says how much of b has gone thereby.
-	plain() *Conn
 	outgoing(b []byte) []byte
 	went(n int) int
 }

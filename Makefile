@@ -70,8 +70,8 @@ huge: ## a node with GB=20 of values: its memory, reads and writes at random, re
 huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join, one is reseeded, a backup is restored (Linux, 12 × GB of disk)
 	PARLOR_HUGE_GROUP=$(or $(GB),4) go test ./cmd/parlor -run 'TestHugeGroup$$' -count=1 -timeout 3h -v
 
-crowded: ## a node with GB=4 of values on a disk that has no room to compact them: its file does not grow (Linux, root)
-	PARLOR_CROWDED=$(or $(GB),4) go test ./cmd/parlor -run 'TestCrowdedDisk$$' -count=1 -timeout 3h -v
+crowded: ## a node with GB=4 of values on a disk (FS=ext4, xfs, btrfs) that has no room to compact them: its file does not grow (Linux, root)
+	PARLOR_CROWDED=$(or $(GB),4) PARLOR_FS=$(FS) go test ./cmd/parlor -run 'TestCrowdedDisk$$' -count=1 -timeout 3h -v
 
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
 	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v

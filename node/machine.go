@@ -88,6 +88,7 @@ func (m *machine) openLog(n *Node) error {
 	if err := storage.MakeDir(dir); err != nil {
 		return fmt.Errorf("making the folder of the log: %w", err)
 	}
+	storage.WriteInPlace(dir)
 	var err error
 	if err = raftfsm.CheckLog(dir); err != nil {
 		return fault.New(fault.Damaged, err.Error())

@@ -151,14 +151,13 @@ func (db *DB) copyTakes(used int64) int64 {
 	return used + db.opt.Disk().part(sparePart, spareBytes)
 }
 
-// spareAtBest is spare for a disk without the table's free pages, and without files that
+// spareAtBest is spare for a disk without what the table can give back, and without files that
 // will not stay.
 func (db *DB) spareAtBest(bytes int64) error {
 	if db.spare(bytes) == nil {
 		return nil
 	}
-	used, _ := db.fileUse()
-	return db.spare(bytes - max(db.Stats().TakenBytes-used, 0) - db.Passing())
+	return db.spare(bytes - db.toGiveBack() - db.Passing())
 }
 
 // makeRoom has the disk have as many bytes and some for others, if it can.

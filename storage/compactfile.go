@@ -34,6 +34,7 @@ func Compact(dir string, opt CompactOptions) (*CompactReport, error) {
 		return nil, err
 	}
 	defer release()
+	WriteInPlace(dir)
 	started := time.Now()
 	r := &CompactReport{}
 	tmp := filepath.Join(dir, compactingName)

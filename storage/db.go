@@ -281,6 +281,7 @@ func (db *DB) open() error {
 	if err := db.reap(); err != nil {
 		return err
 	}
+	WriteInPlace(db.dir)
 	path := filepath.Join(db.dir, dataName)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		if err := createFile(db.dir, path, db.opt.ClusterID); err != nil {

@@ -140,7 +140,7 @@ func TestAFileThatCannotBeCompactedIsUnlisted(t *testing.T) {
 		},
 		"holes": func() {
 			given, err := c.GiveBack(noLimit)
-			if errors.Is(makeHole(c.file.raw, span{0, 0}), errNoHoles) {
+			if !holesHelp(c.file.raw) {
 				_ = sendAll(t, c.DB)
 			} else if err != nil || given < 1<<20 {
 				t.Errorf("%d bytes were given back, error %v", given, err)

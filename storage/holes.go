@@ -12,7 +12,7 @@ import (
 // GiveBack gives what the free pages of the data file take of the disk back to the
 // file system until that is enough bytes, and says how many. The file is as long as
 // before, with holes in it; who writes there takes room again. So it is for a disk that
-// is short of it. It gives nothing where the system knows no holes, and while somebody
+// is short of it. It gives nothing where holes do not help, and while somebody
 // reads an earlier state of the file.
 func (db *DB) GiveBack(enough int64) (given int64, err error) {
 	for next := int64(0); next >= 0 && given < enough; {
@@ -80,12 +80,12 @@ func (db *DB) giveBackFrom(at, enough int64) (given, next int64, err error) {
 	return before - taken(f), -1, nil
 }
 
-// unread gives the free pages that nobody looks at any more. The caller holds disk.
+// unread gives the free pages that nobody looks at any more, if they can be given back. The caller holds disk.
 func (db *DB) unread() ([]span, error) {
 	if err := db.refresh(); err != nil {
 		return nil, err
 	}
-	if db.file.raw == nil || db.file.bolt.Stats().OpenTxN > 1 { // one is everybody's, of the last state
+	if !holesHelp(db.file.raw) || db.file.bolt.Stats().OpenTxN > 1 { // one is everybody's, of the last state
 		return nil, nil
 	}
 	if db.file.unlisted() {
@@ -101,6 +101,18 @@ func (db *DB) unread() ([]span, error) {
 		return nil, err
 	}
 	return m.freeSpans(db.file.raw)
+}
+
+// toGiveBack is how many bytes GiveBack gives at best.
+func (db *DB) toGiveBack() int64 {
+	db.mu.RLock()
+	helps := holesHelp(db.file.raw)
+	db.mu.RUnlock()
+	if !helps {
+		return 0
+	}
+	used, _ := db.fileUse()
+	return max(db.Stats().TakenBytes-used, 0)
 }
 
 // Passing is how many bytes of the disk are taken by files that will not stay: the

@@ -16,6 +16,10 @@ const (
 // errNoHoles: the file system cannot take pages out of a file.
 var errNoHoles = errors.New("the file system knows no holes in files")
 
+// holesHelp says whether holes in a file, which may be nil, are worth a try. btrfs frees an extent when nothing is
+// left of it; until then a page that is given back and written again takes its room twice.
+func holesHelp(f *os.File) bool { return f != nil && !onBtrfs(f) }
+
 // makeHole takes a part out of a file: it reads as zeros, and takes no room.
 func makeHole(f *os.File, s span) error {
 	err := syscall.Fallocate(int(f.Fd()), punchHole|keepSize, s.from, s.to-s.from)

@@ -83,7 +83,7 @@ func TestFreePagesAreGivenBack(t *testing.T) {
 
 	before := db.Stats().TakenBytes
 	given, err := db.GiveBack(noLimit)
-	if errors.Is(makeHole(db.file.raw, span{0, 0}), errNoHoles) {
+	if !holesHelp(db.file.raw) {
 		t.Skip(errNoHoles)
 	}
 	after := db.Stats()
@@ -314,7 +314,7 @@ func TestASnapshotForASmallDisk(t *testing.T) {
 		const total = rows * 6 << 10
 		return Disk{Total: total, Free: total - taken(to.file.raw) - to.Passing()}
 	}})
-	if to.file.raw == nil {
+	if !holesHelp(to.file.raw) {
 		t.Skip("files have no holes on this system")
 	}
 	to.hasty.Add(1)

@@ -11,13 +11,15 @@ import (
 type SparseFile struct {
 	f      steadyFile
 	filled int64 // bytes that are no holes
+	length int64 // of the file, until Sync
 }
 
-// NewSparseFile writes to an empty file. The file is whole after Sync only.
+// NewSparseFile writes to an empty file. What was written can be read at once, but zeros may follow it until Sync.
 func NewSparseFile(f *os.File) *SparseFile { return &SparseFile{f: steadyFile{File: f}} }
 
 // Write implements io.Writer.
 func (s *SparseFile) Write(p []byte) (n int, err error) {
+	err = s.lengthen(s.f.written + int64(len(p)))
 	for n < len(p) && err == nil {
 		size, zeros := s.piece(p[n:])
 		if zeros {
@@ -32,9 +34,23 @@ func (s *SparseFile) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
+// lengthenBy is how far the end of a SparseFile is ahead of what is written, at most.
+const lengthenBy = 4 << 20
+
+// lengthen puts the end of the file behind what is about to be written. For a file that is written
+// at its end XFS takes as much again of the disk, up to 8 GB: a snapshot that fits would be refused half-way.
+func (s *SparseFile) lengthen(to int64) error {
+	if to <= s.length {
+		return nil
+	}
+	s.length = to + lengthenBy
+	return s.f.Truncate(s.length)
+}
+
 // Sync puts the file on disk.
 func (s *SparseFile) Sync() error {
-	if err := s.f.Truncate(s.f.written); err != nil { // it may end in a hole
+	s.length = s.f.written
+	if err := s.f.Truncate(s.length); err != nil {
 		return err
 	}
 	return s.f.Sync()

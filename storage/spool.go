@@ -69,16 +69,14 @@ func (s *spool) outgrown() bool {
 
 // begin makes the file, if the disk has room for it. If not, the stream goes on as it is.
 func (s *spool) begin() bool {
-	left := s.from.size() - s.passed
-	if s.db.spare(min(s.used, left)+3*s.db.opt.OverlayHard) != nil {
+	if s.db.spare(min(s.used, s.from.size()-s.passed)+3*s.db.opt.OverlayHard) != nil {
 		return false
 	}
 	f, err := os.CreateTemp(s.db.dir, incomingPrefix+"*"+incomingSuffix) // a name that a start removes
 	if err != nil {
 		return false
 	}
-	// It needs no name, and has its length at once: else a hole at its end could not be read.
-	if os.Remove(f.Name()) != nil || f.Truncate(left) != nil {
+	if os.Remove(f.Name()) != nil { // it needs no name
 		_, _ = f.Close(), os.Remove(f.Name())
 		return false
 	}

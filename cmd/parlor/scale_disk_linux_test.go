@@ -1,16 +1,17 @@
 package main
 
 import (
-	"fmt"
+	"cmp"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/storage/disktest"
 )
 
-// TestCrowdedDisk fills more than half of a disk with PARLOR_CROWDED gigabytes of values,
+// TestCrowdedDisk fills more than half of a disk (PARLOR_FS, or ext4) with PARLOR_CROWDED gigabytes of values,
 // so that the table can never be compacted, removes one in five, and writes the others
 // at random for ten minutes. The file must not grow with that. Then the node is
 // killed, and has to find its free pages.
@@ -21,7 +22,8 @@ func TestCrowdedDisk(t *testing.T) {
 	}
 	g := layOutGroup(t, 1, nil)
 	m := g.members[0]
-	giveDisk(t, m, int64((1.7*gigabytes+1.4)*(1<<30)))
+	disktest.Mount(t, cmp.Or(os.Getenv("PARLOR_FS"), "ext4"), int64((1.7*gigabytes+1.4)*(1<<30)), m.dataDir)
+	defer m.kill()
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -61,24 +63,4 @@ func TestCrowdedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.mustParlor(t, m, "storage", "check")
-}
-
-// giveDisk puts a member's folder on an ext4 of its own, of so many bytes.
-func giveDisk(t *testing.T, m *member, size int64) {
-	t.Helper()
-	image := filepath.Join(t.TempDir(), "disk")
-	run := func(args ...string) {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", args[0], err, out)
-		}
-	}
-	run("mkdir", "-p", m.dataDir)
-	run("mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(size>>10, "k"))
-	run("mount", "-o", "loop", image, m.dataDir)
-	t.Cleanup(func() {
-		_ = m.kill()
-		run("umount", m.dataDir)
-	})
-	run("rmdir", filepath.Join(m.dataDir, "lost+found"))
-	run("chmod", "700", m.dataDir)
 }

@@ -54,6 +54,8 @@ type Patient struct {
 	Password     *Password
 	Short        string // what there is too little room of for the group to take writes; "" if nothing
 	Table        uint64 // bytes that the table takes
+	// CopiedOnWrite: the table's file is on btrfs, and lacks the attribute with which it is overwritten where it lies.
+	CopiedOnWrite bool
 }
 
 // Password is the file with what Redis clients log in with.
@@ -95,7 +97,7 @@ func Examine(ctx context.Context, p Patient) []Finding {
 	add(disk)
 	if where != "" {
 		add(p.owner()...)
-		add(fileSystem(where)...)
+		add(p.fileSystem(where)...)
 		add(p.space(where))
 		if disk.Status != Fail {
 			add(fsync(where))

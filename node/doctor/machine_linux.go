@@ -18,7 +18,7 @@ type mount struct {
 }
 
 // fileSystem looks at what the folder is on, and how it is mounted.
-func fileSystem(dir string) []Finding {
+func (p Patient) fileSystem(dir string) []Finding {
 	f := Finding{Check: "file system", Status: OK}
 	m, err := mountOf(dir)
 	if err != nil {
@@ -27,6 +27,10 @@ func fileSystem(dir string) []Finding {
 	}
 	f.Found = fmt.Sprintf("%s at %s (%s)", m.fs, m.point, strings.Join(m.options, ","))
 	m.judge(&f, ext4Options(m.source))
+	if f.Status == OK && p.CopiedOnWrite {
+		f.Status, f.Found = Warn, f.Found+"; the table's file is copied on write, and may take twice its length and more"
+		f.Advice = "stop the node and run `parlor storage compact`: the new file is written in place"
+	}
 	return []Finding{f}
 }
 

@@ -4,7 +4,7 @@ package doctor
 
 // Elsewhere than on Linux these things are not looked at.
 
-func fileSystem(string) []Finding { return []Finding{skipped("file system")} }
+func (Patient) fileSystem(string) []Finding { return []Finding{skipped("file system")} }
 
 func (Patient) space(string) Finding { return skipped("disk space") }
 

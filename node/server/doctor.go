@@ -9,6 +9,7 @@ import (
 	"github.com/parlorchat/parlor/node/doctor"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage"
 )
 
 // Doctor examines this machine and the member of the data folder, which may or
@@ -27,7 +28,7 @@ func Doctor(ctx context.Context, o Options) ([]doctor.Finding, error) {
 		return nil, err
 	}
 	p := doctor.Patient{
-		Dir: o.Dir, Owner: owner, Strays: strays,
+		Dir: o.Dir, Owner: owner, Strays: strays, CopiedOnWrite: storage.CopiedOnWrite(filepath.Join(o.Dir, folder.Table)),
 		Listen: map[string]string{"HTTP": o.HTTP, "RESP": o.RESP},
 		Certificates: map[string]string{
 			"authority": filepath.Join(o.Dir, "pki", "ca.crt"),

@@ -2,12 +2,16 @@ package server
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/parlorchat/parlor/node/doctor"
+	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage/disktest"
 )
 
 // TestDoctorReadsAsTheService: root can read every file; what counts is whether
@@ -77,4 +81,29 @@ func TestDoctorReadsAsTheService(t *testing.T) {
 	if _, err := os.ReadFile(f.key); err != nil {
 		t.Errorf("this process is not root any more: %v", err)
 	}
+}
+
+func TestANodeOnBtrfsWritesInPlaceAndTheDoctorSeesWhenItDoesNot(t *testing.T) {
+	disk := t.TempDir()
+	disktest.Mount(t, "btrfs", 1<<30, disk)
+	says := func(o Options, status string) {
+		t.Helper()
+		found, err := Doctor(t.Context(), o)
+		at := slices.IndexFunc(found, func(f doctor.Finding) bool { return f.Check == "file system" })
+		if at < 0 || found[at].Status != status {
+			t.Errorf("want %s; have %+v (%v)", status, found, err)
+		}
+	}
+	o := formedIn(t, filepath.Join(disk, "made"))
+	says(o, doctor.OK)
+	if out, err := exec.Command("lsattr", filepath.Join(o.Dir, folder.Log)).Output(); err != nil || !regexp.MustCompile(`(?m)^\S*C\S* .*\.wal$`).Match(out) {
+		t.Errorf("the files of the log (%v):\n%s", err, out)
+	}
+
+	made := o.Dir
+	o.Dir = filepath.Join(disk, "copied")
+	if err := folder.Copy(t.Context(), made, o.Dir); err != nil {
+		t.Fatal(err)
+	}
+	says(o, doctor.Warn)
 }

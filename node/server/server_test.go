@@ -18,13 +18,18 @@ import (
 // formed gives the options of a group of one that has served once, with the addresses that it had.
 func formed(t *testing.T) Options {
 	t.Helper()
+	return formedIn(t, t.TempDir())
+}
+
+func formedIn(t *testing.T, dir string) Options {
+	t.Helper()
 	const free = "127.0.0.77:0" // where no other test takes a port between two starts
 	ln, err := net.Listen("tcp", free)
 	if err != nil {
 		t.Skip("this system has one loopback address only: ", err)
 	}
 	ln.Close()
-	o := Options{Dir: t.TempDir(), Cluster: free, HTTP: free, RESP: free, DiskReserve: -1, Log: slog.New(slog.DiscardHandler)}
+	o := Options{Dir: dir, Cluster: free, HTTP: free, RESP: free, DiskReserve: -1, Log: slog.New(slog.DiscardHandler)}
 	if _, err := Form(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ const (
 	// Those who are slow keep what they have sent. For each gate's width of that the others are
 	// judged over gatePatience periods more, up to twice that many.
 	gatePatience = 25
-	// heldBackBuffer is how many bytes the system is to take from a client that has been held back: what
+	// heldBackBuffer is how many bytes the system is to take from a client that is held back, and while others are: what
 	// Linux begins with. Left to itself it comes to take whole commands, which count against a container's memory too.
 	heldBackBuffer = 64 << 10
 )
@@ -74,6 +74,13 @@ func (g *gate) try(arrived, bytes int) *claim {
 	c := &claim{bytes: bytes, arrived: arrived}
 	g.letIn(c)
 	return c
+}
+
+// crowded says whether anybody waits.
+func (g *gate) crowded() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.waiting) > 0
 }
 
 // await lets a command in when it is its turn. It gives nil if giveUp is closed before.

@@ -10,7 +10,8 @@ type passage struct {
 	claim   *claim // nil: it is not in
 	whole   bool   // all that the claim is for has come
 	inMulti bool
-	queued  int // bytes, since MULTI
+	queued  int    // bytes, since MULTI
+	widen   func() // its socket, which is narrow from when it was held back until nobody is any more; else nil
 }
 
 // multiShare is which part of the gate a transaction takes at least until its EXEC has come, since it announces no
@@ -23,6 +24,10 @@ var errNoTurn = errors.New("a long command has to wait for its turn")
 // hold nobody up.
 func (g *guardConn) passGate(wait bool) error {
 	p := &g.passage
+	if p.widen != nil && !g.gate.crowded() { // on a long line he would be slow for good
+		p.widen()
+		p.widen = nil
+	}
 	arrived, expected := g.parser.Progress()
 	arrived, expected = p.queued+arrived, p.queued+expected
 	if p.claim == nil && (expected < longCommand || !g.authenticated || !g.midway()) {
@@ -46,8 +51,8 @@ func (g *guardConn) passGate(wait bool) error {
 
 // awaitTurn holds the client back, for a time that does not count as his.
 func (g *guardConn) awaitTurn(arrived, expected int) error {
-	if tcp, ok := belowTLS(g.Conn).(interface{ SetReadBuffer(int) error }); ok {
-		_ = tcp.SetReadBuffer(heldBackBuffer) // who is gone is noticed when he is read
+	if socket, ok := belowTLS(g.Conn).(interface{ Narrow(int) func() }); ok && g.passage.widen == nil {
+		g.passage.widen = socket.Narrow(heldBackBuffer)
 	}
 	began := time.Now()
 	if g.passage.claim = g.gate.await(arrived, expected, g.ended); g.passage.claim == nil {

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Conn is a TCP connection of a loop. It is a net.Conn: one goroutine may read
@@ -272,11 +274,24 @@ func (c *Conn) SetKeepAliveConfig(config net.KeepAliveConfig) error {
 	})
 }
 
-// SetReadBuffer is that of net.TCPConn.
-func (c *Conn) SetReadBuffer(bytes int) error {
-	return c.use("setsockopt", func() error {
-		return syscall.SetsockoptInt(c.fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, bytes)
+// Narrow has the system take about so many bytes from the client that were not read. He can send no more in a round trip.
+// widen undoes that as far as Linux lets it: the buffer is what it was, but no more than net.core.rmem_max allows, and
+// from 5.15 on it grows again with what the line needs. Who calls Narrow twice has to widen in between.
+func (c *Conn) Narrow(bytes int) (widen func()) {
+	set := func(option, value int) { // it fails if the client is gone, which is noticed when he is read
+		_ = c.use("setsockopt", func() error { return syscall.SetsockoptInt(c.fd, syscall.SOL_SOCKET, option, value) })
+	}
+	var before int
+	_ = c.use("getsockopt", func() (err error) {
+		before, err = syscall.GetsockoptInt(c.fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF)
+		return err
 	})
+	set(syscall.SO_RCVBUF, bytes)
+	return func() {
+		// The system doubles what it is told, and lets a buffer grow when more has come in a round trip than ever before.
+		set(syscall.SO_RCVBUF, max(before/2, 2*bytes))
+		set(unix.SO_BUF_LOCK, 0)
+	}
 }
 
 func (c *Conn) use(call string, fn func() error) error {

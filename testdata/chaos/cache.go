@@ -42,7 +42,7 @@ func (c *caches) step(w *worker) {
 	}
 	if own.conn == nil {
 		own.node = w.rng.IntN(len(w.nodes))
-		own.addr, own.known = w.nodes[own.node].resp, map[string]string{}
+		own.to, own.known = w.nodes[own.node], map[string]string{}
 	}
 	o := op{Client: w.id, Node: w.nodes[own.node].name, Key: key, Do: "use", Call: now(), How: done}
 	value, err := own.get(key)

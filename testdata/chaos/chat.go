@@ -67,7 +67,7 @@ func (c *chats) prepare(workers []*worker) error {
 		}
 		w.mine = p
 	}
-	conn := &client{addr: workers[0].nodes[0].resp}
+	conn := &client{to: workers[0].nodes[0]}
 	defer conn.close()
 	for _, cmd := range commands {
 		for end := time.Now().Add(forWhole); ; time.Sleep(100 * time.Millisecond) {
@@ -88,7 +88,7 @@ func (c *chats) prepare(workers []*worker) error {
 func (w *worker) web(o op, method, path, token string, body, answer any) op {
 	m := w.nodes[w.at]
 	o.Client, o.Node, o.Call = w.id, m.name, now()
-	content, how, err := exchange(method, "http://"+m.http+path, token, body)
+	content, how, err := exchange(method, m.url(path), token, body)
 	o.Return, o.How = now(), how
 	if err != nil {
 		o.Err = err.Error()
@@ -104,7 +104,7 @@ func (w *worker) web(o op, method, path, token string, body, answer any) op {
 	return o
 }
 
-var browser = &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 32, IdleConnTimeout: 5 * time.Second}}
+var browser = &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 32, IdleConnTimeout: 5 * time.Second, TLSClientConfig: trusting()}}
 
 // exchange makes the call. Problems below 500, no_leader and no_space say that nothing
 // was done; so does a connection that could not be made.

@@ -7,11 +7,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/parlorchat/parlor/testdata/powercut/disk"
+	"golang.org/x/sys/unix"
 )
 
-// drive is a disk of one machine: an ext4 file system in a file, and over it
+// drive is a disk of one machine: a file system in a file, and over it
 // one that forgets, hangs and is slow.
 type drive struct {
 	*disk.Disk
@@ -21,9 +23,9 @@ type drive struct {
 // driveSize is what the drive pretends to have; the file takes what is written.
 const driveSize = 16 << 30
 
-// newDrive makes and mounts the drive in the folder base. It must be called
-// inside.
-func newDrive(base string, seed uint64) (*drive, error) {
+// newDrive makes and mounts the drive in the folder base: an ext4, unless the kind that is wished for can be had.
+// It must be called inside.
+func newDrive(base, kind string, seed uint64) (*drive, error) {
 	image := base + ".img"
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		return nil, err
@@ -31,10 +33,12 @@ func newDrive(base string, seed uint64) (*drive, error) {
 	if err := errors.Join(os.Truncate(image, driveSize), os.MkdirAll(base, 0o700)); err != nil {
 		return nil, err
 	}
-	if err := sh("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", image); err != nil {
-		return nil, err
+	err := mountNew(kind, image, base)
+	if err != nil && kind != "ext4" {
+		fmt.Printf("an ext4 instead of %s: %v\n", kind, err)
+		err = mountNew("ext4", image, base)
 	}
-	if err := sh("mount", "-o", "loop", image, base); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	d, err := disk.New(base, seed)
@@ -42,6 +46,17 @@ func newDrive(base string, seed uint64) (*drive, error) {
 		return nil, errors.Join(err, sh("umount", base))
 	}
 	return &drive{d, base}, nil
+}
+
+func mountNew(kind, image, at string) error {
+	mkfs := []string{"mkfs." + kind, "-q", image}
+	if kind == "ext4" {
+		mkfs = append(mkfs, "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1")
+	}
+	if err := sh(mkfs...); err != nil {
+		return err
+	}
+	return sh("mount", "-o", "loop", image, at)
 }
 
 func (d *drive) filler() string { return filepath.Join(d.base, "filler") }
@@ -83,12 +98,23 @@ func stat(f *os.File) (st syscall.Stat_t, free int64, err error) {
 	return st, int64(fs.Bavail) * fs.Bsize, err
 }
 
-// room gives back what fill has taken.
+// room gives back what fill has taken, and waits until the file system has it: xfs and btrfs take their time.
 func (d *drive) room() error {
 	if err := os.Remove(d.filler()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return nil
+	base, err := os.Open(d.base)
+	if err != nil {
+		return err
+	}
+	defer base.Close()
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		_ = unix.Syncfs(int(base.Fd())) // it may find the disk full
+		if _, free, err := stat(base); err != nil || free > driveSize/2 {
+			return err
+		}
+	}
+	return errors.New("the disk stays full")
 }
 
 // powerOn begins anew after a cut, when nobody uses the disk any more.

@@ -18,11 +18,13 @@ import (
 
 // machine is one node: its addresses, its folder, its process.
 type machine struct {
+	outfit
 	index               int
 	name, binary, dir   string
 	http, resp, cluster string // cluster: as advertised, which may be a door of proxies
 	listens             string
 	clock, password     string // files: how far the clock is off; what Redis clients must say
+	certificate         string // a file, with its key
 	log                 *os.File
 	net                 network
 	drive               *drive // nil: the folder is on a disk like any other
@@ -50,7 +52,7 @@ type group struct {
 	clocks sync.Mutex
 }
 
-var web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trusting()}}
 
 // freeAddr gives an address that nobody uses now.
 func freeAddr() (string, error) {
@@ -81,19 +83,19 @@ func newGroup(l layout) (g *group, err error) {
 			return g, fmt.Errorf("making the hosts: %w", err)
 		}
 	}
-	password := filepath.Join(l.dir, "password")
-	if err := os.WriteFile(password, []byte(respPassword), 0o600); err != nil {
+	password, certificate := filepath.Join(l.dir, "password"), filepath.Join(l.dir, "certificate.pem")
+	if err := errors.Join(os.WriteFile(password, []byte(respPassword), 0o600), writeCertificate(certificate)); err != nil {
 		return g, err
 	}
 	for i := range 3 {
-		m := &machine{index: i, name: fmt.Sprintf("n%d", i+1), binary: l.binary, net: g.net, password: password}
+		m := &machine{outfit: outfitOf(l.seed, i), index: i, name: fmt.Sprintf("n%d", i+1), binary: l.binary, net: g.net, password: password, certificate: certificate}
 		m.dir, m.clock = filepath.Join(l.dir, m.name), filepath.Join(l.dir, m.name+".clock")
 		if m.log, err = os.Create(filepath.Join(l.dir, m.name+".log")); err != nil {
 			return g, err
 		}
 		g.machines = append(g.machines, m)
 		if l.drives {
-			if m.drive, err = newDrive(m.dir, l.seed+uint64(i)); err != nil {
+			if m.drive, err = newDrive(m.dir, m.fileSystem, l.seed+uint64(i)); err != nil {
 				return g, fmt.Errorf("making a disk: %w", err)
 			}
 			m.drive.Lie(l.lies)
@@ -177,8 +179,9 @@ func (g *group) start(m *machine) error {
 	}
 	line := append(m.net.enter(m.index), m.binary, "serve", "--data-dir", m.dir, "--name", m.name, "--rate-limits=false",
 		"--resp-password-file", m.password, "--stop-with-stdin")
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Env = append(os.Environ(), clockEnv+"="+m.clock)
+	flags, env := m.outfitted()
+	cmd := exec.Command(line[0], append(line[1:], flags...)...)
+	cmd.Env = append(append(os.Environ(), env...), clockEnv+"="+m.clock)
 	cmd.Stdout, cmd.Stderr = m.log, m.log
 	// When we die, the pipe ends and the node stops.
 	if _, err := cmd.StdinPipe(); err != nil {
@@ -295,7 +298,7 @@ func (m *machine) signal(s syscall.Signal) {
 
 // answers says whether a path of the node's HTTP door gives 200.
 func (m *machine) answers(path string) bool {
-	resp, err := web.Get("http://" + m.http + path)
+	resp, err := web.Get(m.url(path))
 	if err != nil {
 		return false
 	}

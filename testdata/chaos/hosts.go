@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -20,23 +21,21 @@ import (
 // stack of its own. A cut direction is a wrong hardware address for whoever is
 // not to be reached: what is sent to him is lost without a word.
 type hosts struct {
-	delays bool // the kernel can delay packets
-	walls  bool // … and drop some
+	detour *detour // nil: packets cannot be delayed here
+	walls  bool    // the kernel can drop some
 
 	mu     sync.Mutex
 	keeper []*exec.Cmd // processes that keep the namespaces
-	cuts   map[link]bool
-	delay  map[link]time.Duration
 }
 
-func hostAddr(node int) string { return fmt.Sprintf("10.88.0.%d", node+1) }
-func hardware(node int) string { return fmt.Sprintf("02:00:00:00:00:%02x", node+1) }
+func hostAddr(node int) string           { return fmt.Sprintf("10.88.0.%d", node+1) }
+func hardware(node int) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 0, byte(node + 1)} }
 
 const nowhere = "02:00:00:00:ff:ff"
 
 // newHosts makes the namespaces. It must be called inside.
 func newHosts() (h *hosts, err error) {
-	h = &hosts{cuts: map[link]bool{}, delay: map[link]time.Duration{}}
+	h = &hosts{}
 	defer func() {
 		if err != nil {
 			_ = h.Close()
@@ -57,7 +56,7 @@ func newHosts() (h *hosts, err error) {
 		port := fmt.Sprint("host", i)
 		in := func(args ...string) []string { return append(h.enter(i), args...) }
 		all = append(all,
-			[]string{"ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "address", hardware(i), "netns", strconv.Itoa(cmd.Process.Pid)},
+			[]string{"ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "address", hardware(i).String(), "netns", strconv.Itoa(cmd.Process.Pid)},
 			[]string{"ip", "link", "set", port, "master", "hosts", "up"},
 			in("ip", "link", "set", "lo", "up"),
 			in("ip", "addr", "add", hostAddr(i)+"/24", "dev", "eth0"),
@@ -68,9 +67,8 @@ func newHosts() (h *hosts, err error) {
 			return h, err
 		}
 	}
-	h.delays = sh(append(h.enter(0), "tc", "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms")...) == nil
-	if h.delays {
-		_ = sh(append(h.enter(0), "tc", "qdisc", "del", "dev", "lo", "root")...)
+	if h.detour, err = newDetour("hosts"); err != nil {
+		fmt.Println("lines cannot be made long:", err)
 	}
 	h.walls = h.rule(0, "") == nil
 	return h, h.heal()
@@ -83,7 +81,7 @@ func (h *hosts) enter(node int) []string {
 
 func (h *hosts) runs(int, int) {}
 func (h *hosts) reset(int)     {}
-func (h *hosts) slows() bool   { return h.delays }
+func (h *hosts) slows() bool   { return h.detour != nil }
 func (h *hosts) drops() bool   { return h.walls }
 
 // forget is what a firewall does that was restarted: nothing gets through any more
@@ -158,7 +156,7 @@ add chain ip wall goes { type filter hook output priority 1; }
 	return nil
 }
 
-// set changes one direction. Of delays, a host has one for all that it sends.
+// set changes one direction.
 func (h *hosts) set(l link, cut bool, delay time.Duration) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -166,17 +164,15 @@ func (h *hosts) set(l link, cut bool, delay time.Duration) error {
 }
 
 func (h *hosts) put(l link, cut bool, delay time.Duration) error {
-	to := hardware(l.to)
-	if cut {
+	to := hardware(l.to).String()
+	switch {
+	case cut:
 		to = nowhere
+	case delay > 0:
+		h.detour.set(l, delay)
+		to = byDetour(l).String()
 	}
-	h.cuts[l] = cut
-	err := sh(append(h.enter(l.from), "ip", "neigh", "replace", hostAddr(l.to), "lladdr", to, "dev", "eth0", "nud", "permanent")...)
-	if h.delays && h.delay[l] != delay {
-		h.delay[l] = delay
-		err = errors.Join(err, sh(append(h.enter(l.from), "tc", "qdisc", "replace", "dev", "eth0", "root", "netem", "delay", fmt.Sprintf("%dus", delay.Microseconds()))...))
-	}
-	return err
+	return sh(append(h.enter(l.from), "ip", "neigh", "replace", hostAddr(l.to), "lladdr", to, "dev", "eth0", "nud", "permanent")...)
 }
 
 func (h *hosts) heal() error {
@@ -201,6 +197,9 @@ func (h *hosts) Close() error {
 	for _, k := range h.keeper {
 		_ = k.Process.Kill()
 		_ = k.Wait()
+	}
+	if h.detour != nil {
+		return h.detour.port.Close()
 	}
 	return nil
 }

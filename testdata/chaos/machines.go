@@ -24,7 +24,7 @@ func (g *group) lacks(kind string, m *machine) string {
 		}
 	case "slow":
 		if !g.net.slows() {
-			return "this kernel cannot delay packets (netem)"
+			return "packets cannot be delayed here (/dev/net/tun)"
 		}
 	case "forget", "forget-all", "lossy", "narrow":
 		if !g.net.drops() {

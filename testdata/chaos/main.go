@@ -129,6 +129,9 @@ func run(o options) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, m := range g.machines {
+		t.sayf("%s: %+v", m.name, m.outfit)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	b := &battery{options: o, group: g, timeline: t}

@@ -33,7 +33,7 @@ func (n *news) step(w *worker) {
 	}
 	if l.conn == nil {
 		l.node, l.name, l.count = w.rng.IntN(len(w.nodes)), w.unique(), 0
-		l.addr = w.nodes[l.node].resp
+		l.to = w.nodes[l.node]
 	}
 	o := op{Client: w.id, Node: w.nodes[l.node].name, Key: l.name, Call: now()}
 	var err error
@@ -82,7 +82,7 @@ func (l *line) hear(channel string, within time.Duration) (heard []any, err erro
 func (n *news) settle(w *worker) error {
 	var hearers []*line
 	for _, m := range w.nodes {
-		l := &line{client: client{addr: m.resp}}
+		l := &line{client: client{to: m}}
 		defer l.close()
 		hearers = append(hearers, l)
 	}
@@ -104,7 +104,7 @@ func (n *news) settle(w *worker) error {
 			return fmt.Errorf("not everybody hears everybody in a group that is whole: %v", heard)
 		}
 		for _, m := range w.nodes {
-			c := client{addr: m.resp}
+			c := client{to: m}
 			_, _, _ = c.call([]string{"PUBLISH", n.channel, "from " + m.name})
 			c.close()
 		}

@@ -32,7 +32,7 @@ func (e serverError) Error() string { return string(e) }
 // client is one connection of the Redis protocol. A call that fails in any
 // way but a refusal closes it.
 type client struct {
-	addr   string
+	to     *machine
 	conn   net.Conn
 	r      *bufio.Reader
 	pinned bool          // the next call is on the same connection, or not made
@@ -81,7 +81,7 @@ func (c *client) dial() error {
 	if c.conn != nil {
 		return nil
 	}
-	conn, err := net.DialTimeout("tcp", c.addr, time.Second)
+	conn, err := c.to.dialRESP()
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func newWorker(ids *atomic.Int64, seed uint64, nodes []*machine, h *history, pac
 	w := &worker{id: int(ids.Add(1)), ids: ids, rng: rand.New(rand.NewPCG(seed, 7)), nodes: nodes, hist: h, pace: pace}
 	w.at = w.rng.IntN(len(nodes))
 	for _, m := range nodes {
-		w.conns = append(w.conns, &client{addr: m.resp})
+		w.conns = append(w.conns, &client{to: m})
 	}
 	return w
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"strconv"
 
 	"github.com/valyala/fasthttp"
 )
@@ -57,6 +58,10 @@ func (p *Problem) named(ctx *fasthttp.RequestCtx) *Problem {
 	return &named
 }
 
+// Failures of one status are logged at this rate at most. Thousands a second, which anybody can bring about, would
+// fill the disk, or have the journal drop what the node says of their cause.
+const failuresPerSecond, failuresAtOnce = 10, 1000
+
 // logFailure writes down that a request failed through no fault of the
 // caller's, so that who has its id finds it. That this node is not ready is no
 // request's failure.
@@ -65,6 +70,14 @@ func (s *Server) logFailure(ctx *fasthttp.RequestCtx) {
 	if status < fasthttp.StatusInternalServerError || string(ctx.Path()) == "/readyz" {
 		return
 	}
-	s.log.Warn("a request failed", "request_id", requestID(ctx), "method", string(ctx.Method()), "path", string(ctx.Path()),
+	if _, ok := s.failures.allow(strconv.Itoa(status), s.now()); !ok {
+		s.unlogged.Add(1)
+		return
+	}
+	log := s.log
+	if n := s.unlogged.Swap(0); n > 0 {
+		log = log.With("not_logged_before", n)
+	}
+	log.Warn("a request failed", "request_id", requestID(ctx), "method", string(ctx.Method()), "path", string(ctx.Path()),
 		"status", status, "remote", ctx.RemoteAddr().String())
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/api"
+	"github.com/parlorchat/parlor/storage/command"
 )
 
 // lockedLog is a log that is written and read at the same time.
@@ -86,5 +87,41 @@ func TestAFailedRequestIsFoundInTheLogByItsID(t *testing.T) {
 	}
 	if p := w.stranger().do(http.MethodGet, "/nowhere", nil).fails(404, "not_found"); len(log.of(t, p.RequestID)) != 0 {
 		t.Errorf("what nobody has was logged: %v", log.of(t, p.RequestID))
+	}
+}
+
+func TestAFloodOfFailuresDoesNotFloodTheLog(t *testing.T) {
+	t.Parallel()
+	var log lockedLog
+	w := newWorld(t, 1, func(c *api.Config) { c.Log, c.Limits = slog.New(slog.NewJSONHandler(&log, nil)), &api.Limits{} })
+	stranger := w.stranger()
+	page := func() *answer {
+		return stranger.do("POST", "/v1/visitor/page", object{"site": "shop", "url": "https://shop.example/"})
+	}
+	w.group.refuseWith(command.ErrNoLeader)
+	const failures = 1500
+	for range failures {
+		page().fails(503, "no_leader")
+	}
+	w.group.refuseWith(errors.New("disk on fire"))
+	if p := page().fails(500, "internal"); len(log.of(t, p.RequestID)) != 2 {
+		t.Errorf("of another kind of failure was logged: %v", log.of(t, p.RequestID))
+	}
+
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	logged, counted := 0, 0
+	for line := range strings.Lines(log.buf.String()) {
+		var entry struct {
+			Status int `json:"status"`
+			Before int `json:"not_logged_before"`
+		}
+		_ = json.Unmarshal([]byte(line), &entry) // of has read them
+		if counted += entry.Before; entry.Status == 503 {
+			logged++
+		}
+	}
+	if logged != 1000 || logged+counted != failures { // the clock stands still
+		t.Errorf("of %d failures %d were logged, and %d counted", failures, logged, counted)
 	}
 }

@@ -82,6 +82,8 @@ type Server struct {
 	sites    *siteConfigs
 	upgrader websocket.FastHTTPUpgrader
 	catchUps *limiter
+	failures *limiter      // for the log
+	unlogged atomic.Int64  // failures, since the last that was logged
 	hashing  chan struct{} // a slot for each password check that may run at once
 	bodies   bodies
 	scrape   scrape
@@ -144,6 +146,7 @@ func New(cfg Config) (*Server, error) {
 		sites:    newSiteConfigs(),
 		upgrader: newUpgrader(),
 		catchUps: newLimiter(Rate{PerSecond: 200, Burst: 400}),
+		failures: newLimiter(Rate{PerSecond: failuresPerSecond, Burst: failuresAtOnce}),
 		hashing:  make(chan struct{}, hashesAtOnce),
 		drain:    newDrainState(),
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 )
 
@@ -311,8 +312,10 @@ func TestTheBallast(t *testing.T) {
 	m := g.members[0]
 	path := filepath.Join(m.opt.Dir, folder.BallastFile)
 	g.wait("the ballast", func() bool { return m.ballast() == 3<<20 })
-	if blocks := blocksOf(t, path); blocks < 3<<20 {
-		t.Errorf("it takes %d bytes of the disk", blocks)
+	info, err := os.Stat(path)
+	must(t, err)
+	if taken := storage.TakenBy(info); taken < 3<<20 {
+		t.Errorf("it takes %d bytes of the disk", taken)
 	}
 	disks.set(m, 2<<30)      // not enough for it
 	m.watchRoom(t.Context()) // after one that saw the disk before

@@ -45,7 +45,8 @@ durable on a quorum, "delivered" from sending to its arrival at the other side.
 
 Without --server it starts a group of its own on this machine in a temporary
 folder and ends it afterwards. With --server it uses a running group: the site
-and the agents must exist, and their max_chats must hold the visitors.`,
+and the agents must exist, and their max_chats must hold the visitors. The chats
+are ended afterwards; they and their visitors stay in the site.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.check(); err != nil {

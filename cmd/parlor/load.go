@@ -29,6 +29,7 @@ type load struct {
 	acked, seen, errors  atomic.Int64
 	firstError           atomic.Pointer[string]
 	sent                 atomic.Int64 // by visitors, against o.messages
+	chatting             sync.Map     // of *benchVisitor: who has asked for a chat
 }
 
 // latencies is a histogram that many may write to, in microseconds.
@@ -74,6 +75,7 @@ func (l *load) fail(err error) {
 
 // run brings agents and visitors in, lets them talk, and sums up.
 func (l *load) run(ctx context.Context) (*benchResult, error) {
+	defer l.endChats(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -134,11 +136,14 @@ type benchVisitor struct {
 	answers       chan struct{} // one for each message of the agent
 }
 
+// visitorsAtATime come in side by side, and leave.
+const visitorsAtATime = 16
+
 // visitors brings everybody in, some at a time.
 func (l *load) visitors(ctx context.Context, wg *sync.WaitGroup) ([]*benchVisitor, error) {
 	visitors := make([]*benchVisitor, l.o.visitors)
 	errs := make(chan error, l.o.visitors)
-	gate := make(chan struct{}, 16)
+	gate := make(chan struct{}, visitorsAtATime)
 	for i := range visitors {
 		gate <- struct{}{}
 		go func() {
@@ -172,6 +177,7 @@ func (l *load) visitor(ctx context.Context, wg *sync.WaitGroup, i int) (*benchVi
 	}
 	l.page.add(time.Since(begin))
 	v.token = page.Token
+	l.chatting.Store(v, nil)
 	var chat struct {
 		Status string `json:"status"`
 	}
@@ -189,6 +195,23 @@ func (l *load) visitor(ctx context.Context, wg *sync.WaitGroup, i int) (*benchVi
 		}
 	})
 	return v, err
+}
+
+// endChats gives the agents their room back, as far as that can be done in some seconds: the group may be one that is used.
+func (l *load) endChats(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var ending sync.WaitGroup
+	defer ending.Wait()
+	gate := make(chan struct{}, visitorsAtATime)
+	for who := range l.chatting.Range {
+		v := who.(*benchVisitor)
+		gate <- struct{}{}
+		ending.Go(func() {
+			defer func() { <-gate }()
+			_ = l.call(ctx, http.MethodPost, v.server, v.token, "/v1/visitor/chat/end", struct{}{}, nil) // he may have none
+		})
+	}
 }
 
 // talk sends messages one after another until the time or the count is up.

@@ -16,8 +16,9 @@ import (
 	"github.com/parlorchat/parlor/metric"
 )
 
-// readyWait is how long this node may take to show that it has caught up.
-const readyWait = 200 * time.Millisecond
+// readyWait is how long this node may take to show that it has caught up: less than the second for which load balancers
+// wait, and enough for the four round trips that it may take a follower who is far away.
+const readyWait = 800 * time.Millisecond
 
 func (s *Server) healthRoutes() {
 	const tag = "health"

@@ -14,25 +14,33 @@ import (
 // lonelyNode has no leader: it waits for one as long as it may.
 type lonelyNode struct {
 	*fakeNode
-	asked chan time.Duration // for how long at most
+	asked chan waiting
+}
+
+// waiting is how long that is.
+type waiting struct {
+	until time.Time
+	left  time.Duration
 }
 
 func (n *lonelyNode) ReadIndex(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
-	n.asked <- time.Until(deadline)
+	n.asked <- waiting{deadline, time.Until(deadline)}
 	<-ctx.Done()
 	return command.ErrNoLeader
 }
 
-// TestReadyzDoesNotWaitForALeader: load balancers ask often and give up soon.
+// TestReadyzDoesNotWaitForALeader: load balancers ask often and give up after a second. But a follower
+// who is 150 ms from the others has the time that he needs.
 func TestReadyzDoesNotWaitForALeader(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	lonely := &lonelyNode{fakeNode: w.group.members[0], asked: make(chan time.Duration, 2)}
+	lonely := &lonelyNode{fakeNode: w.group.members[0], asked: make(chan waiting, 2)}
 	w.serve(lonely)
+	began := time.Now()
 	w.stranger().at(1).do("GET", "/readyz", nil).fails(503, "unavailable")
-	if wait := <-lonely.asked; wait > 250*time.Millisecond {
-		t.Errorf("/readyz waits up to %v", wait)
+	if asked := <-lonely.asked; asked.left >= time.Second || asked.until.Sub(began) < 4*150*time.Millisecond {
+		t.Errorf("/readyz waits up to %v", asked.left)
 	}
 
 	// What the node knows by itself needs no waiting at all.

@@ -22,7 +22,11 @@ func TestCrowdedDisk(t *testing.T) {
 	}
 	g := layOutGroup(t, 1, nil)
 	m := g.members[0]
-	disktest.Mount(t, cmp.Or(os.Getenv("PARLOR_FS"), "ext4"), int64((1.7*gigabytes+1.4)*(1<<30)), m.dataDir)
+	kind, size := cmp.Or(os.Getenv("PARLOR_FS"), "ext4"), 1.7*gigabytes+1.4
+	if kind == "btrfs" {
+		size += 0.5 // which it sets aside for its own trees
+	}
+	disktest.Mount(t, kind, int64(size*(1<<30)), m.dataDir)
 	defer m.kill()
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)

@@ -264,7 +264,6 @@ func (b *Batch) end() {
 	if cap(b.undo) > maxUndo {
 		b.undo, b.rooms = nil, nil
 	}
-	b.db.account()
 	b.db.tellDisorder()
-	b.db.mu.Unlock()
+	b.db.unlock()
 }

@@ -42,7 +42,7 @@ type Checkpoint struct {
 // the apply goroutine calls it, between batches. The caller must Release it.
 func (db *DB) Freeze() (*Checkpoint, error) {
 	db.mu.Lock()
-	defer db.mu.Unlock()
+	defer db.unlock()
 	if err := db.unusable(); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,6 @@ func (db *DB) Freeze() (*Checkpoint, error) {
 		return nil, ErrCheckpointOpen
 	}
 	db.frozen, db.active, db.copied = db.active, db.active.next(), nil
-	db.account()
 	return &Checkpoint{db: db, epoch: db.epoch, state: db.state, rows: db.frozen}, nil
 }
 
@@ -133,9 +132,8 @@ func (c *Checkpoint) publish(m Meta) error {
 	old := db.base
 	db.base, db.frozen, db.saved = fresh, nil, saved{c.state, m}
 	c.written = true
-	db.account()
 	db.settle()
-	db.mu.Unlock()
+	db.unlock()
 	old.release()
 	return nil
 }
@@ -145,7 +143,7 @@ func (c *Checkpoint) publish(m Meta) error {
 func (c *Checkpoint) Release() {
 	db := c.db
 	db.mu.Lock()
-	defer db.mu.Unlock()
+	defer db.unlock()
 	if c.written || c.epoch != db.epoch || db.frozen != c.rows {
 		return
 	}
@@ -162,7 +160,6 @@ func (c *Checkpoint) Release() {
 	})
 	whole.pinned += db.active.pinned
 	db.active, db.frozen, db.copied = whole, nil, nil
-	db.account()
 }
 
 // writing is a checkpoint on its way into the data file. Whoever uses it holds

@@ -248,7 +248,7 @@ func (db *DB) takeCopy(c *rowCopy) error {
 	oldFile, oldBase := db.file, db.base
 	db.file, db.base = f, b
 	db.former = append(stillOpen(db.former), oldFile)
-	db.mu.Unlock()
+	db.unlock()
 	db.crash("compaction-published")
 	oldBase.release()
 	oldFile.release()

@@ -174,7 +174,7 @@ type DB struct {
 	lock *os.File
 
 	// mu guards the view and what follows it. The apply goroutine holds it for
-	// a batch, readers for a short read. Nothing slow is done under it.
+	// a batch, readers for a short read. Nothing else that is slow is done under it.
 	mu tableLock
 	view
 	recent  *recent  // of what is in the data file below view
@@ -210,6 +210,7 @@ type DB struct {
 	writing    atomic.Bool    // a checkpoint is being written
 	pace       pace           // of it
 
+	outline      outline
 	overlayBytes atomic.Int64
 	activeBytes  atomic.Int64 // of it, written since the last freeze
 	compactions  atomic.Uint64
@@ -330,6 +331,7 @@ func (db *DB) start(b *base, j *journal) {
 	db.saved = saved{b.state, b.meta}
 	db.recent, db.counts = db.opt.newRecent(), new(counts)
 	if j == nil {
+		db.account()
 		db.settle()
 		db.disk.Lock()
 		defer db.disk.Unlock()
@@ -417,7 +419,7 @@ func (db *DB) Close() error {
 	}
 	db.closed = true
 	files, b := append(db.former, db.file), db.base
-	db.mu.Unlock()
+	db.unlock()
 
 	b.release()
 	db.file.release()
@@ -426,21 +428,6 @@ func (db *DB) Close() error {
 		err = errors.Join(err, f.err)
 	}
 	return errors.Join(err, UnlockFile(db.lock))
-}
-
-// State is the state machine's state after the last committed batch.
-func (db *DB) State() State {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
-	return db.state
-}
-
-// Checkpointed says what the data file holds: what the table would be after a
-// restart. The Meta is zero before the first checkpoint.
-func (db *DB) Checkpointed() (State, Meta) {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
-	return db.saved.state, db.saved.meta
 }
 
 // Logged is the latest entry that the log beside the table has had for sure,
@@ -459,85 +446,6 @@ func (db *DB) ClusterID() string {
 	db.mu.RLock()
 	defer db.mu.RUnlock()
 	return db.base.cluster()
-}
-
-// OverlayBytes is the memory that a checkpoint would free, in bytes: rows not
-// yet in the data file, the log entries they refer to, and large values that they replaced.
-func (db *DB) OverlayBytes() int64 { return db.overlayBytes.Load() }
-
-// account publishes OverlayBytes; the caller holds mu.
-func (db *DB) account() {
-	n := db.active.bytes + db.active.pinned
-	db.activeBytes.Store(n)
-	if db.frozen != nil {
-		n += db.frozen.bytes + db.frozen.pinned
-	}
-	db.overlayBytes.Store(n)
-}
-
-// Stats are figures for operators.
-type Stats struct {
-	OverlayRows      int           // rows and tombstones in memory
-	OverlayBytes     int64         // see DB.OverlayBytes
-	RecentBytes      int64         // memory of copies of rows of the data file, see Options.LookedUp
-	FileBytes        int64         // used part of the data file
-	TakenBytes       int64         // of the disk by the data file, which may have holes: see GiveBack
-	MapBytes         int64         // what the data file can grow to
-	FreePages        int           // of the data file, to be used again
-	PendingPages     int           // free, but perhaps still read
-	Unlisted         bool          // the file does not say which these are: a start after a crash reads all of it
-	PageSize         int           // bytes
-	Readers          int           // transactions of long reads and streams, and one for short reads
-	Checkpoints      uint64        // written since the start
-	LastCheckpoint   time.Duration // time that the last one took
-	GarbageCollected uint64        // rows of deleted objects removed since the start
-	GarbageLeft      bool          // there are more of them
-	Epoch            uint64        // snapshots installed since the start
-	Checkpointing    bool          // a checkpoint is being written, or the rest of one after a start
-	Compacting       bool          // the data file is being compacted
-	Compactions      uint64        // since the start
-	CompactedBytes   int64         // that they gave back to the file system
-	DiskWaits        uint64        // for pages that were not in memory, since the start; of a warm table not all are noticed
-	DiskBytes        uint64        // that were waited for
-	ReadersWaited    time.Duration // long ones for their turns, all together, since the start
-}
-
-// Stats gives the figures of now.
-func (db *DB) Stats() Stats {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
-	s := Stats{
-		OverlayRows:      db.active.rows,
-		OverlayBytes:     db.OverlayBytes(),
-		RecentBytes:      db.recent.bytes(),
-		Checkpoints:      db.checkpoints.Load(),
-		LastCheckpoint:   time.Duration(db.lastWrite.Load()),
-		GarbageCollected: db.garbage.Load(),
-		GarbageLeft:      db.garbageLeft.Load(),
-		Epoch:            db.epoch,
-		Checkpointing:    db.frozen != nil,
-		Compacting:       db.compaction.Load(),
-		Compactions:      db.compactions.Load(),
-		CompactedBytes:   db.compacted.Load(),
-		DiskWaits:        db.waits.times.Load(),
-		DiskBytes:        db.waits.bytes.Load(),
-		ReadersWaited:    time.Duration(db.turns.waited.Load()),
-	}
-	if db.frozen != nil {
-		s.OverlayRows += db.frozen.rows
-	}
-	if db.closed {
-		return s
-	}
-	bolt := db.file.bolt.Stats()
-	s.FileBytes, s.MapBytes = db.base.tx.Size(), db.file.size
-	if s.TakenBytes = s.FileBytes; db.file.raw != nil {
-		s.TakenBytes = taken(db.file.raw)
-	}
-	s.FreePages, s.PendingPages = bolt.FreePageN, bolt.PendingPageN
-	s.Unlisted = db.base.unlisted
-	s.PageSize, s.Readers = db.file.bolt.Info().PageSize, bolt.OpenTxN
-	return s
 }
 
 // fatal reports a storage error and makes the DB refuse further changes.

@@ -312,7 +312,7 @@ func (db *DB) refresh() error {
 	if fresh.writing != 0 {
 		db.unsettle()
 	}
-	db.mu.Unlock()
+	db.unlock()
 	old.release()
 	return nil
 }

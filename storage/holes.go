@@ -119,13 +119,13 @@ func (db *DB) toGiveBack() int64 {
 // copy that a compaction makes, a snapshot that comes in, which give way when the
 // disk is short of room, and data files whose place others have taken.
 func (db *DB) Passing() (bytes int64) {
-	db.mu.RLock()
-	for _, f := range db.former {
+	db.outline.mu.RLock()
+	for _, f := range db.outline.former {
 		if f.raw != nil {
 			bytes += taken(f.raw)
 		}
 	}
-	db.mu.RUnlock()
+	db.outline.mu.RUnlock()
 	entries, err := os.ReadDir(db.dir)
 	if err != nil {
 		return bytes

@@ -346,16 +346,15 @@ func (db *DB) replace(f *file, b *base) {
 	db.view = view{active: db.opt.newOverlay(), base: b, gaps: db.opt.newGaps(), state: b.state}
 	db.saved = saved{b.state, b.meta}
 	db.former = append(stillOpen(db.former), oldFile)
-	db.account()
 	db.settle()
-	db.mu.Unlock()
+	db.unlock()
 	oldBase.release()
 	oldFile.release()
 }
 
-// stillOpen leaves out files that the last reader has left.
+// stillOpen leaves out files that the last reader has left, in a list of its own.
 func stillOpen(files []*file) []*file {
-	return slices.DeleteFunc(files, func(f *file) bool {
+	return slices.DeleteFunc(slices.Clone(files), func(f *file) bool {
 		select {
 		case <-f.done:
 			return true

@@ -59,7 +59,7 @@ func (db *DB) keepPopular() {
 	if !p.full.Load() || !db.mu.TryLock() {
 		return
 	}
-	defer db.mu.Unlock()
+	defer db.unlock()
 	defer p.forget()
 	if db.closed || p.of != db.base {
 		return

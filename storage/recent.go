@@ -165,7 +165,7 @@ func (db *DB) remember(rows []row) {
 		for _, r := range part {
 			db.recent.set(r)
 		}
-		db.mu.Unlock()
+		db.unlock()
 	}
 }
 

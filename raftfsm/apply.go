@@ -45,6 +45,9 @@ func (f *FSM) applyLog(l *raft.Log) error {
 // commit makes the effects of an entry visible.
 func (f *FSM) commit(batch *storage.Batch, l *raft.Log) {
 	f.state.Index, f.state.Term = l.Index, l.Term
+	if f.atHand.written {
+		f.atHand.copies.Store(f.atHand.read(batch, f.state))
+	}
 	batch.Commit(f.state)
 	f.applied.Store(l.Index)
 	f.level.Store(int64(f.call.Level))
@@ -104,10 +107,12 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	batch.Retain(len(l.Data))
 	f.tx.Renew(batch, f.state.Clock, l.Index, &f.state.Hash)
 	x.tx = &f.tx
+	x.tx.Heed(&f.question)
 	if x.recording = f.record.Load() && !f.replaying; x.recording {
 		x.tx.Record()
 	}
 	f.call.Tx, f.call.Now, f.call.Index = x.tx, f.state.Clock, l.Index
+	f.tellStep()
 	x.purse = newPurse(f.budgetOf(x.tx))
 	for more := true; more; {
 		n := 0
@@ -132,8 +137,9 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 		f.written.Add(x.written())
 		f.yield.Store(max((x.written()-int64(len(l.Data)))/int64(x.next), f.yield.Load()/2))
 	}
-	f.call.Tx = nil
+	f.call.Tx, f.running = nil, running{}
 	f.commit(batch, l)
+	f.step.Store(nil)
 	f.budget.Store(x.purse.memory.budget)
 	f.heavy.Add(x.purse.memory.spent / heavyStep) // who sees it sees the rows, too
 	f.tellEffects(x.recording)
@@ -295,7 +301,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 		return command.Fail(command.ErrReplyTooLarge), nil
 	}
 	begun := x.savepoint()
-	f.call.Op = op
+	f.call.Op, f.running.spec, f.running.args = op, spec, args
 	x.tx.Forget()
 	x.tx.Answering(!write)
 	x.tx.Select(spec.Database(x.db))
@@ -306,6 +312,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	var err, refusal error
 	run := func() { reply, err = spec.Run(&f.call, args) }
 	if write {
+		f.atHand.note(args)
 		x.purse.pay(x.tx, spec.Is(command.Module) || spec.Is(command.Internal), run)
 		refusal = x.purse.refusal
 	} else {

@@ -54,6 +54,9 @@ type Config struct {
 	Observer Observer // may be nil
 	Effects  Effects  // may be nil; see Record
 	TooMuch  TooMuch  // may be nil
+	// AtHand are keys of small hashes, which seldom change, for Field. Nothing of them may expire, and a command that
+	// changes one must name it first, as HSET and HDEL do.
+	AtHand []string
 	// Stopwatch tells a time that only grows, from any beginning. It is looked
 	// at around requests of this node, for Result.Took and nothing else: no
 	// command knows of it. nil: Took is 0.
@@ -90,6 +93,11 @@ type FSM struct {
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
+
+	atHand   atHand
+	running  running
+	question keyspace.Question // for the next step
+	step     atomic.Pointer[Step]
 
 	// Kept from entry to entry to save allocations.
 	call    command.Call
@@ -129,6 +137,7 @@ func New(cfg Config) *FSM {
 	}
 	f := &FSM{cfg: cfg, histories: map[[16]byte]*history{}, budgetOf: command.BudgetOf, mostRead: keyspace.MaxReply}
 	f.call.Rand = rand.New(&f.source)
+	f.atHand.keys, f.question.Answer = cfg.AtHand, f.tellStep
 	if err := f.load(); err != nil {
 		f.halt(err)
 	}
@@ -142,6 +151,9 @@ func (f *FSM) load() error {
 	f.applied.Store(f.state.Index)
 	clear(f.histories)
 	f.trail.begin(f.state)
+	if err := f.loadAtHand(); err != nil {
+		return err
+	}
 	return f.loadLevel()
 }
 

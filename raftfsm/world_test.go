@@ -83,7 +83,7 @@ func (m *member) start() {
 		m.t.Fatal(err)
 	}
 	m.db = db
-	m.fsm = New(Config{DB: db, Table: m.table, Node: m.id, Waiter: m, Observer: m.observe, TooMuch: m.noteTooMuch, Fatal: m.onFatal})
+	m.fsm = New(Config{DB: db, Table: m.table, Node: m.id, Waiter: m, Observer: m.observe, TooMuch: m.noteTooMuch, AtHand: []string{marksKey}, Fatal: m.onFatal})
 	m.snaps = NewSnapshotStore(db, func(error) {})
 }
 

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"sync/atomic"
 
 	"github.com/parlorchat/parlor/storage"
 )
@@ -49,12 +50,24 @@ type budget struct {
 	on          bool // within Afford, until something lacks
 	spent, most Cost
 	opened      []byte // row of the long value that was counted last
+	question    *Question
 }
+
+// Question is how another goroutine gets word from a writer who takes long: it sets Asked, and within Afford the writer
+// clears that and calls Answer when he comes to his next row. Answer must not use the Tx.
+type Question struct {
+	Asked  atomic.Bool
+	Answer func()
+}
+
+// Heed has t, a writer, answer q until it is renewed.
+func (t *Tx) Heed(q *Question) { t.budget.question = q }
 
 // Afford calls fn, which uses t, a writer, and tells what it has taken. If that would be more than most, it is ended
 // in the middle and not done: the caller has to roll back then (see NewWriter).
 func (t *Tx) Afford(most Cost, fn func()) (spent Cost, lack Lack) {
-	t.budget = budget{on: true, most: most}
+	idle := budget{question: t.budget.question}
+	t.budget = budget{on: true, most: most, question: idle.question}
 	defer func() {
 		if !t.budget.on { // else a panic is somebody else's
 			p := recover()
@@ -63,7 +76,7 @@ func (t *Tx) Afford(most Cost, fn func()) (spent Cost, lack Lack) {
 			}
 			t.borrowed = false
 		}
-		spent, t.budget = t.budget.spent, budget{}
+		spent, t.budget = t.budget.spent, idle
 	}()
 	fn()
 	return Cost{}, NoLack
@@ -79,6 +92,7 @@ func (t *Tx) spend(bytes int64) {
 			b.end(LackOfMemory)
 		}
 		b.spent.Memory += bytes
+		b.heed()
 	}
 }
 
@@ -88,6 +102,14 @@ func (b *budget) work(rows int64) {
 			b.end(LackOfTime)
 		}
 		b.spent.Work += rows
+		b.heed()
+	}
+}
+
+func (b *budget) heed() {
+	if q := b.question; q != nil && q.Asked.Load() {
+		q.Asked.Store(false)
+		q.Answer()
 	}
 }
 

@@ -218,6 +218,8 @@ func (n *fakeNode) replaced(change func(tx *keyspace.Tx) error) error {
 	return err
 }
 
+func (n *fakeNode) KeepsUp(ctx context.Context) error { return n.ReadIndex(ctx) }
+
 func (n *fakeNode) ReadIndex(ctx context.Context) error {
 	g := n.group
 	g.mu.Lock()

@@ -128,7 +128,7 @@ func (s *Server) hasCaughtUp() readiness {
 	r := readiness{name: "a majority answers and this node has caught up"}
 	wait, cancel := context.WithTimeout(s.base, readyWait)
 	defer cancel()
-	if err := s.node.ReadIndex(wait); err != nil || s.drain.has(stale) { // which ends a moment later
+	if err := s.node.KeepsUp(wait); err != nil || s.drain.has(stale) { // which ends a moment later
 		s.log.Debug("this node is not ready", "err", err)
 		r.err = errors.New("no majority answers, or this node has not caught up")
 	}

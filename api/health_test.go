@@ -23,7 +23,7 @@ type waiting struct {
 	left  time.Duration
 }
 
-func (n *lonelyNode) ReadIndex(ctx context.Context) error {
+func (n *lonelyNode) KeepsUp(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
 	n.asked <- waiting{deadline, time.Until(deadline)}
 	<-ctx.Done()

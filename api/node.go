@@ -15,6 +15,9 @@ type Node interface {
 	// ReadIndex waits until this node's state holds everything that was
 	// committed anywhere before the call.
 	ReadIndex(ctx context.Context) error
+	// KeepsUp waits until a majority has answered, and this node's state is
+	// as far as the leader's was then.
+	KeepsUp(ctx context.Context) error
 	// View runs fn on this node's state at one instant. It is short: fn does
 	// no I/O and does not block.
 	View(fn func(tx *keyspace.Tx) error) error

@@ -2,11 +2,9 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/storage"
 )
 
@@ -15,38 +13,36 @@ const (
 	pulseLimit = 10 * time.Second
 )
 
-// beating goes round everything that a stuck process would stop: raft's own
-// loop, which answers whether this member leads, and the state's lock. raft's
-// loop answers nobody while it takes the state of another member, or of a backup:
-// that may take an hour, and a restart would only begin it again.
-func (n *Node) beating(ctx context.Context, verify func() error) {
+// goRound passes everything that a stuck process would stop: raft's own loop, which answers whether this member
+// leads, and the state's lock. What they say does not matter.
+func (n *Node) goRound() {
+	_ = n.await(n.raft.VerifyLeader())
+	_ = n.db.View(func(storage.Reader, storage.State) error { return nil })
+}
+
+// beating goes round again and again until ctx ends. A round also waits while raft's loop takes the state of another
+// member or of a backup, and for an entry that takes long. That may be an hour, and a restart would only begin it again.
+func (n *Node) beating(ctx context.Context, round func()) {
 	every := time.NewTicker(pulseEvery)
 	defer every.Stop()
-	for {
-		n.pulse.Store(time.Now().UnixNano())
+	var done chan struct{} // nil: no round is under way
+	for moves := true; ; {
+		if moves {
+			n.pulse.Store(time.Now().UnixNano())
+		}
 		select {
+		case <-done:
+			done, moves = nil, true
 		case <-every.C:
+			moves = n.gotOn.Swap(false) || n.snapshots.coming()
+			if done == nil {
+				ended := make(chan struct{})
+				go func() { round(); close(ended) }()
+				done = ended
+			}
 		case <-ctx.Done():
 			return
 		}
-		answered := make(chan error, 1)
-		go func() { answered <- verify() }()
-		for waits := true; waits; {
-			select {
-			case err := <-answered:
-				if errors.Is(err, raft.ErrRaftShutdown) {
-					return
-				}
-				waits = false
-			case <-every.C:
-				if n.snapshots.coming() {
-					n.pulse.Store(time.Now().UnixNano())
-				}
-			case <-ctx.Done():
-				return
-			}
-		}
-		_ = n.db.View(func(storage.Reader, storage.State) error { return nil }) // it was there in time
 	}
 }
 

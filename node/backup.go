@@ -12,6 +12,7 @@ import (
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/backup"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 	"golang.org/x/time/rate"
 )
 
@@ -74,7 +75,7 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 	}
 	st := stream.State()
 	b := &openBackup{stream: stream, source: stream, manifest: Manifest{
-		ClusterID: n.id.ClusterID, NodeID: n.id.NodeID, Epoch: string(n.field(groupKey, epochField)),
+		ClusterID: n.id.ClusterID, NodeID: n.id.NodeID, Epoch: n.epoch(),
 		Index: st.Index, Term: st.Term, StateHash: st.Hash.String(), Clock: st.Clock,
 		CreatedAt: time.Now().UnixMilli(), Version: n.opt.Version, Size: stream.Size(), Used: stream.Used(), Level: n.Level(),
 	}}
@@ -85,6 +86,16 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 		b.source = &slowReader{ctx: ctx, r: stream, limit: rate.NewLimiter(rate.Limit(o.Rate), backupBurst)}
 	}
 	return b, nil
+}
+
+// epoch is that of the state; "" if it has none.
+func (n *Node) epoch() (epoch string) {
+	_ = n.look(func(tx *keyspace.Tx) error { // an error is none
+		v, _, err := tx.HGet([]byte(groupKey), []byte(epochField))
+		epoch = string(v)
+		return err
+	})
+	return epoch
 }
 
 // Backup writes a backup of the group's state to w.

@@ -36,8 +36,6 @@ func backupOf(t testing.TB, m *Node) ([]byte, Manifest) {
 	return file.Bytes(), man
 }
 
-func epochOf(m *Node) string { return string(m.field(groupKey, epochField)) }
-
 func TestABackupFromAnyMemberHoldsWhatWasAcknowledgedAnywhere(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, renewing)
@@ -109,7 +107,7 @@ func TestARunningGroupGoesBackToABackup(t *testing.T) {
 	for range 30 {
 		g.do(g.members[2], "INCR", "n")
 	}
-	before, hashed := epochOf(g.members[0]), g.members[0].field(membersKey, g.members[2].NodeID())
+	before, hashed := g.members[0].epoch(), g.members[0].field(membersKey, g.members[2].NodeID())
 	token, err := g.members[0].CreateToken(t.Context(), time.Hour, 0)
 	must(t, err)
 
@@ -128,7 +126,7 @@ func TestARunningGroupGoesBackToABackup(t *testing.T) {
 		if got := get(t, m, "later"); got != "" {
 			t.Errorf("member %d still has what came after the backup", i)
 		}
-		if got := epochOf(m); got != r.Epoch {
+		if got := m.epoch(); got != r.Epoch {
 			t.Errorf("member %d is in epoch %q, not %q", i, got, r.Epoch)
 		}
 		if got := g.do(m, "INCR", "n").Int; got != int64(i+2) {

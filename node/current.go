@@ -15,6 +15,22 @@ import (
 // of this time late. Who listens to it should go to another member.
 func (n *Node) Stale() bool { return n.stale.Load() || n.serves() != nil }
 
+// KeepsUp returns nil when a majority has answered, and this member has carried out what the leader had by then. Other
+// than ReadIndex it does not wait for an entry that the leader waits for as well: no other member would serve better.
+func (n *Node) KeepsUp(ctx context.Context) error {
+	if err := n.serves(); err != nil {
+		return err
+	}
+	if _, sole := n.soleReadIndex(); sole {
+		return nil
+	}
+	index, err := n.reads.index(ctx)
+	if err != nil {
+		return err
+	}
+	return n.WaitApplied(ctx, min(index, n.leaderApplied.Load()))
+}
+
 // keepingUp finds out until ctx ends. It is how the member knows the group's time, too:
 // who confirms an index says what time it is.
 func (n *Node) keepingUp(ctx context.Context) {

@@ -15,7 +15,6 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // Who belongs to the group is the raft configuration. What people want to know
@@ -385,17 +384,9 @@ func (n *Node) isRemoved(id string) bool { return n.isMarked(removedKey, id) }
 // isMarked says whether a hash of marks names a member.
 func (n *Node) isMarked(key, id string) bool { return n.field(key, id) != nil }
 
-// field reads a field of a hash as this member knows it; nil if there is none.
-func (n *Node) field(key, field string) (value []byte) {
-	_ = n.look(func(tx *keyspace.Tx) error { // an error is none
-		v, ok, err := tx.HGet([]byte(key), []byte(field))
-		if err == nil && ok {
-			value = append([]byte{}, v...)
-		}
-		return nil
-	})
-	return value
-}
+// field gives a field of one of the hashes about members, as this one knows it; nil if there is none. It waits for no
+// entry: each connection and call between members asks.
+func (n *Node) field(key, field string) []byte { return n.fsm.Field(key, field) }
 
 // addresses is where the members are, as far as this one knows.
 func (n *Node) addresses() map[string]string {

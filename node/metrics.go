@@ -82,6 +82,12 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_log_bytes", func() float64 { return float64(n.opt.logSize()) })
 	gauge("parlor_applied_index", func() float64 { return float64(n.Applied()) })
 	gauge("parlor_apply_backlog_entries", func() float64 { return float64(n.backlog()) })
+	gauge("parlor_long_entry_seconds", func() float64 {
+		if e := n.LongEntry(); e != nil {
+			return e.Seconds
+		}
+		return 0
+	})
 	gauge("parlor_leader_known", func() float64 { return oneIf(n.Leader() != "") })
 	gauge("parlor_last_contact_seconds", func() float64 {
 		if c := n.lastContact(); c != nil {

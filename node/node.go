@@ -58,13 +58,16 @@ type Node struct {
 	leaderRound *readIndexer // for followers, while this member leads
 
 	complaints       *recentTexts
-	accepting        atomic.Bool  // the batcher takes what followers send
-	expelled         atomic.Bool  // removed from the group
-	stale            atomic.Bool  // it does not keep up with the group
-	draining         atomic.Bool  // an operator wants nobody to use it
-	checkpointed     atomic.Int64 // when, Unix nanoseconds
-	checkpointFailed atomic.Bool  // the last one that was tried
-	pulse            atomic.Int64 // when everything was last seen to move, Unix nanoseconds
+	accepting        atomic.Bool   // the batcher takes what followers send
+	expelled         atomic.Bool   // removed from the group
+	stale            atomic.Bool   // it does not keep up with the group
+	draining         atomic.Bool   // an operator wants nobody to use it
+	checkpointed     atomic.Int64  // when, Unix nanoseconds
+	checkpointFailed atomic.Bool   // the last one that was tried
+	pulse            atomic.Int64  // when everything was last seen to move, Unix nanoseconds
+	gotOn            atomic.Bool   // the state machine, since the last beat
+	leaderApplied    atomic.Uint64 // how far the leader's state was when he gave the last read index
+	longEntry        atomic.Pointer[LongEntry]
 	readTime         *readTime
 	solitude         solitude
 	neighbours       neighbours
@@ -269,7 +272,8 @@ func (n *Node) start(context.Context) error {
 	n.background(func() { n.leaderRound.serve(n.ctx) })
 	n.background(func() { n.checkpointing(n.ctx) })
 	n.background(func() { n.attending(n.ctx) })
-	n.background(func() { n.beating(n.ctx, func() error { return n.await(n.raft.VerifyLeader()) }) })
+	n.background(func() { n.beating(n.ctx, n.goRound) })
+	n.background(func() { n.followingEntries(n.ctx, n.progress) })
 	n.background(func() { n.keepingCertificates(n.ctx) })
 	n.background(func() { n.watchingRoom(n.ctx) })
 	n.background(func() { n.wal.guard(n.ctx, n.opt.Timing.Watchdog, n.opt.Fatal) })

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -176,6 +177,7 @@ func (n *Node) readRoundBy(ctx context.Context, r route) (uint64, error) {
 		index, err := n.leaderReadIndex()
 		if err == nil {
 			n.readTime.hear(n.clock.now(), 0)
+			n.leaderApplied.Store(n.Applied())
 		}
 		return index, err
 	}
@@ -194,10 +196,12 @@ func (n *Node) readRoundBy(ctx context.Context, r route) (uint64, error) {
 	if e := (*fault.Error)(nil); errors.As(err, &e) && e.Code == fault.Invalid { // an older version
 		var index uint64
 		err = n.calls.call(ctx, r.leader, callReadIndex, nil, &index)
+		n.leaderApplied.Store(index)
 		return index, err
 	}
 	if err == nil {
 		n.readTime.hear(point.Clock, time.Since(asked))
+		n.leaderApplied.Store(cmp.Or(point.Applied, point.Index))
 	}
 	return point.Index, err
 }
@@ -206,8 +210,9 @@ func (n *Node) readRoundBy(ctx context.Context, r route) (uint64, error) {
 // since 1970: what has expired for one reader is not there for the next one on
 // another member.
 type readPoint struct {
-	Index uint64 `json:"index"`
-	Clock int64  `json:"clock"`
+	Index   uint64 `json:"index"`
+	Clock   int64  `json:"clock"`
+	Applied uint64 `json:"applied,omitempty"` // by the leader, for KeepsUp; 0: his version does not tell
 }
 
 // soleReadIndex is the index as of now if this member is the only one: no
@@ -290,7 +295,7 @@ func (n *Node) answerReadPoint(ctx context.Context, id string, args []byte) (any
 	if err != nil {
 		return nil, err
 	}
-	return readPoint{index.(uint64), n.clock.now()}, nil
+	return readPoint{index.(uint64), n.clock.now(), n.Applied()}, nil
 }
 
 // confirmLead returns nil if this member has led the group, in a term, at a

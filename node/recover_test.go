@@ -34,7 +34,7 @@ func TestOneOfThreeIsLeftAndGoesOn(t *testing.T) {
 	g.converge()
 	dirs := make([]string, 3)
 	ids := make([]string, 3)
-	before := epochOf(g.members[1])
+	before := g.members[1].epoch()
 	for i, m := range g.members {
 		dirs[i], ids[i] = m.opt.Dir, m.NodeID()
 		g.kill(i)
@@ -56,7 +56,7 @@ func TestOneOfThreeIsLeftAndGoesOn(t *testing.T) {
 			t.Errorf("%s is %q", key, got)
 		}
 	}
-	if now := epochOf(m); now == before || now != r.Epoch {
+	if now := m.epoch(); now == before || now != r.Epoch {
 		t.Errorf("the epoch is %q, it was %q, %q was announced", now, before, r.Epoch)
 	}
 	g.do(m, "SET", "new", "1")
@@ -131,7 +131,7 @@ func TestWrongUseOfRecoverChangesNothing(t *testing.T) {
 	m := g.members[0]
 	dir := m.opt.Dir
 	g.do(m, "SET", "x", "1")
-	before := epochOf(m)
+	before := m.epoch()
 
 	_, err := g.recoverAlone(dir)
 	wantCode(t, err, fault.Locked)
@@ -150,8 +150,8 @@ func TestWrongUseOfRecoverChangesNothing(t *testing.T) {
 
 	g.restart(0, dir)
 	must(t, g.members[0].WaitReady(t.Context()))
-	if got := get(t, g.members[0], "x"); got != "1" || epochOf(g.members[0]) != before {
-		t.Errorf("x is %q, the epoch %q, it was %q", got, epochOf(g.members[0]), before)
+	if got := get(t, g.members[0], "x"); got != "1" || g.members[0].epoch() != before {
+		t.Errorf("x is %q, the epoch %q, it was %q", got, g.members[0].epoch(), before)
 	}
 }
 
@@ -176,8 +176,8 @@ func TestRecoveringIsInterrupted(t *testing.T) {
 	must(t, folder.Copy(t.Context(), filepath.Join(before, folder.Log), filepath.Join(dir, folder.Log)))
 	g.restart(0, dir)
 	must(t, g.members[0].WaitReady(t.Context()))
-	if got := get(t, g.members[0], "filled"); got != "10" || epochOf(g.members[0]) != first {
-		t.Errorf("it reads %q in epoch %q, not 10 in %q", got, epochOf(g.members[0]), first)
+	if got := get(t, g.members[0], "filled"); got != "10" || g.members[0].epoch() != first {
+		t.Errorf("it reads %q in epoch %q, not 10 in %q", got, g.members[0].epoch(), first)
 	}
 	g.do(g.members[0], "INCR", "filled")
 }

@@ -82,6 +82,8 @@ type Member struct {
 	Refused string `json:"snapshot_refused,omitempty"`
 	// Arriving is how much it has of the table that it is being sent; nil: it is sent none.
 	Arriving *Arrival `json:"snapshot_arriving,omitempty"`
+	// LongEntry is what holds up its reads and writes; nil: none does.
+	LongEntry *LongEntry `json:"long_entry,omitempty"`
 
 	levels command.LevelRange // that its program supports
 }
@@ -104,6 +106,7 @@ type memberState struct {
 	TableBytes  uint64      `json:"table_bytes,omitempty"`
 	Refused     string      `json:"snapshot_refused,omitempty"`
 	Arriving    *Arrival    `json:"snapshot_arriving,omitempty"`
+	LongEntry   *LongEntry  `json:"long_entry,omitempty"`
 	Wall        int64       `json:"wall,omitempty"` // its machine's clock, ms since 1970
 	// Version and Levels are of the program that it runs.
 	Version string             `json:"version,omitempty"`
@@ -125,7 +128,7 @@ func (n *Node) state() memberState {
 	return memberState{
 		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(),
-		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine,
+		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(),
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot,
 		LastContact: n.lastContact(), Disk: n.opt.disk(n.opt.Dir), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
 	}
@@ -219,7 +222,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 				m.Version, m.levels = cmp.Or(st.Version, m.Version), st.Levels
 				m.Term, m.Last, m.Commit = st.Term, st.LastIndex, st.Commit
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
-				m.TableBytes, m.Refused, m.Arriving = st.TableBytes, st.Refused, st.Arriving
+				m.TableBytes, m.Refused, m.Arriving, m.LongEntry = st.TableBytes, st.Refused, st.Arriving, st.LongEntry
 			}
 		})
 	}

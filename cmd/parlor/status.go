@@ -134,6 +134,9 @@ func printTroubles(out io.Writer, s node.Status) {
 		if m.Arriving != nil {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s %s; until it is done it cannot stand in for another node\n", m.ID, m.Name, arrivalText(m.Arriving))
 		}
+		if m.LongEntry != nil {
+			_, _ = fmt.Fprintf(out, "\n%.8s %s %s\n  its reads and writes wait; a restart would only begin that entry again\n", m.ID, m.Name, m.LongEntry)
+		}
 		if m.Quarantine != "" {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is in quarantine and serves nobody: run parlor cluster reseed on it\n  %s\n", m.ID, m.Name, m.Quarantine)
 		}

@@ -33,13 +33,15 @@ func TestStatusOfANodeThatIsNotTakenIn(t *testing.T) {
 	}
 }
 
-// With a large table that takes minutes, in which nothing else changes.
-func TestStatusTellsHowFarATableHasCome(t *testing.T) {
+// With a large table these take minutes, in which nothing else changes.
+func TestStatusTellsWhatANodeIsBusyWith(t *testing.T) {
 	quarter, all := &node.Arrival{Bytes: 1 << 30, Of: 4 << 30}, &node.Arrival{Bytes: 4 << 30, Of: 4 << 30}
 	for want, s := range map[string]node.Status{
 		"this node is sent the whole table, and has 25% of 4":   {Arriving: quarter},
 		"n2 two is sent the whole table, and has 25% of 4":      {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: quarter}}},
 		"n2 two has been sent the whole table, and checks it; ": {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: all}}},
+		`n2 two has been carrying out log entry 7 for 40 s, and is at SORT "ids"`: {Members: []node.Member{
+			{ID: "n2", Name: "two", Reachable: true, LongEntry: &node.LongEntry{Index: 7, Seconds: 40, Command: "SORT", Key: "ids"}}}},
 	} {
 		var out strings.Builder
 		if err := printStatus(&out, s); err != nil || !strings.Contains(out.String(), want) {

@@ -48,6 +48,12 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} is {{ $value }} entries behind"
           do: "parlor status says so if it has no room for the table that it is sent; else its disk or its network is too slow: parlor doctor there"
+      - alert: ParlorLongEntry
+        expr: parlor_long_entry_seconds > 15
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has been at one log entry for {{ $value }} s: its reads and writes wait"
+          do: "do not restart it, that begins the entry again; parlor status names the command"
       - alert: ParlorSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(parlor_log_append_seconds_bucket[10m]))) > 0.1
         for: 10m

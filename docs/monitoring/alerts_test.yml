@@ -53,7 +53,14 @@ tests:
       - {series: 'parlor_log_append_seconds_bucket{job="parlor", instance="a", le="+Inf"}', values: "0+100x40"}
       - {series: 'parlor_log_append_seconds_bucket{job="parlor", instance="b", le="0.05"}', values: "0+100x40"}
       - {series: 'parlor_log_append_seconds_bucket{job="parlor", instance="b", le="+Inf"}', values: "0+100x40"}
+      - {series: 'parlor_long_entry_seconds{job="parlor", instance="a"}', values: "0x28 3+60x10"}
+      - {series: 'parlor_long_entry_seconds{job="parlor", instance="b"}', values: "3x40"}
     promql_expr_test:
+      - expr: ALERTS{alertname="ParlorLongEntry", alertstate="firing"}
+        eval_time: 30m
+        exp_samples:
+          - labels: 'ALERTS{alertname="ParlorLongEntry", alertstate="firing", instance="a", job="parlor", severity="critical"}'
+            value: 1
       - expr: ALERTS{alertname="ParlorSlowDisk", alertstate="firing"}
         eval_time: 30m
         exp_samples:

@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/storage/command"
+)
+
+// mill is a group with a command GRIND key, which takes a member until it is let go.
+type mill struct {
+	*group
+	held sync.Map // names of members
+}
+
+func formMill(t *testing.T) *mill {
+	m := new(mill)
+	m.group = form(t, 3, func(o *Options) {
+		name := o.Name
+		grind := func(c *command.Call, args [][]byte) (command.Reply, error) {
+			for m.holds(name) && t.Context().Err() == nil {
+				c.Work(0)
+				time.Sleep(time.Millisecond)
+			}
+			c.Set(args[1], []byte("flour"))
+			return command.OK, nil
+		}
+		o.Table = command.NewTable(specs(), []command.Spec{{Name: "GRIND", Arity: 2, Flags: command.Write, First: 1, Last: 1, Run: grind}})
+	})
+	return m
+}
+
+func (m *mill) holds(name string) bool {
+	_, held := m.held.Load(name)
+	return held
+}
+
+// grind returns when some members say that they are at it.
+func (m *mill) grind(slow ...*Node) {
+	for _, n := range slow {
+		m.held.Store(n.opt.Name, true)
+	}
+	leader := m.members[m.leader()]
+	go func() { _, _ = try(m.t.Context(), leader, "GRIND", "corn") }()
+	m.wait("the entry to take long", func() bool {
+		return !slices.ContainsFunc(slow, func(n *Node) bool { return n.LongEntry() == nil })
+	})
+}
+
+// finish lets all go.
+func (m *mill) finish() {
+	m.held.Clear()
+	m.converge()
+	for _, n := range m.members {
+		if n != nil && (get(m.t, n, "corn") != "flour" || n.LongEntry() != nil) {
+			m.t.Errorf("%s has %q, and is at %v", n.opt.Name, get(m.t, n, "corn"), n.LongEntry())
+		}
+	}
+}
+
+func briefly(t *testing.T, ask func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(t.Context(), slowness*200*time.Millisecond)
+	defer cancel()
+	return ask(ctx)
+}
+
+func TestTheOperatorLooksAtAGroupThatIsInALongEntry(t *testing.T) {
+	t.Parallel()
+	m := formMill(t)
+	m.grind(m.members...)
+	for _, n := range m.members {
+		if briefly(t, n.ReadIndex) == nil {
+			t.Errorf("%s could be read", n.opt.Name)
+		}
+		m.wait("it to be as good as any", func() bool { return briefly(t, n.KeepsUp) == nil })
+		m.wait("it to tell of all", func() bool {
+			return !slices.ContainsFunc(n.Status(t.Context()).Members, func(other Member) bool {
+				return other.Name == "" || other.LongEntry == nil || !strings.HasSuffix(other.LongEntry.String(), `and is at GRIND "corn"`)
+			})
+		})
+		var figures strings.Builder
+		n.opt.Metrics.WritePrometheus(&figures)
+		if text := figures.String(); !strings.Contains(text, "parlor_long_entry_seconds ") || strings.Contains(text, "parlor_long_entry_seconds 0\n") {
+			t.Errorf("the metrics of %s are\n%s", n.opt.Name, text)
+		}
+		before := n.progress()
+		m.wait("it to get on", func() bool { return n.progress() != before })
+	}
+	m.finish()
+}
+
+func TestAMemberThatAloneIsInALongEntryDoesNotKeepUp(t *testing.T) {
+	t.Parallel()
+	m := formMill(t)
+	slow := m.members[m.follower()]
+	m.grind(slow)
+	for _, n := range m.others(slow) {
+		m.wait("the others to keep up", func() bool { return get(t, n, "corn") == "flour" && briefly(t, n.KeepsUp) == nil })
+	}
+	if err := briefly(t, slow.KeepsUp); !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, command.ErrNoLeader) {
+		t.Errorf("it says %v", err)
+	}
+	m.finish()
+}
+
+// A member that is busy may be needed for a majority.
+func TestMembersInALongEntryElectALeader(t *testing.T) {
+	t.Parallel()
+	m := formMill(t)
+	m.grind(m.members...)
+	leader := m.leader()
+	m.held.Delete(m.members[leader].opt.Name)
+	m.kill(leader)
+	m.wait("another one to be elected", func() bool {
+		return slices.ContainsFunc(m.members, func(n *Node) bool { return n != nil && n.raft.State() == raft.Leader })
+	})
+	m.finish()
+}

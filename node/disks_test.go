@@ -215,3 +215,23 @@ func (d slowDisk) StoreLogs(logs []*raft.Log) error {
 	time.Sleep(2 * time.Millisecond)
 	return d.LogStore.StoreLogs(logs)
 }
+
+// raft's loop stands still with the disk. What is committed can be read all the same, on every member.
+func TestReadsDoNotWaitForTheLeadersDisk(t *testing.T) {
+	t.Parallel()
+	g, diskOf := formWithDisks(t, nil)
+	leader := g.members[g.leader()]
+	g.do(leader, "SET", "k", "before")
+	g.inStep(leader)
+	g.converge()
+	release := diskOf(leader).hold(t)
+	done := g.writeElsewhere(leader, "SET", "k", "after")
+	for _, m := range g.members {
+		must(t, m.ReadIndex(t.Context()))
+		if got := get(t, m, "k"); got != "before" {
+			t.Errorf("%s reads %q", m.opt.Name, got)
+		}
+	}
+	release()
+	must(t, <-done)
+}

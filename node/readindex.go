@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -298,38 +299,31 @@ func (n *Node) answerReadPoint(ctx context.Context, id string, args []byte) (any
 	return readPoint{index.(uint64), n.clock.now(), n.Applied()}, nil
 }
 
-// confirmLead returns nil if this member has led the group, in a term, at a
-// moment after asked, a time of standing.now. raft is asked for heartbeats,
-// and whether it has stepped down meanwhile.
+// confirmLead returns nil if this member has led the group, in a term, at a moment after asked, a time of
+// Standing.Now: most voters have taken a request that was sent later. It fails when the member has stepped down.
 func (n *Node) confirmLead(term, asked uint64) error {
-	for {
-		if err := n.await(n.raft.VerifyLeader()); err != nil {
-			return err
+	again := time.NewTicker(n.opt.Timing.Heartbeat / 10) // a heartbeat may be lost, and the voters may become others
+	defer again.Stop()
+	for sound := true; ; {
+		changed := n.routes.get().changed
+		if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+			return errNotLeader
 		}
-		if n.heardSince(term, asked) {
-			return nil
-		}
-	}
-}
-
-// heardSince waits for most voters to take a request that was sent after
-// asked, but no longer than heartbeats that nobody asks for are apart.
-func (n *Node) heardSince(term, asked uint64) bool {
-	var tired <-chan time.Time
-	for {
 		yes, news := n.trans.Standing.Holds(n.id.NodeID, n.servers(), term, asked)
 		if yes {
-			return true
+			return nil
 		}
-		if tired == nil {
-			tired = time.After(n.opt.Timing.Heartbeat / 10)
+		if sound {
+			n.trans.Sound(term)
 		}
 		select {
 		case <-news:
-		case <-tired:
-			return false
+			sound = false
+		case <-again.C:
+			sound = true
+		case <-changed:
 		case <-n.ctx.Done():
-			return false
+			return errClosed
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // again, over another connection.
 
 // keptConnections is how many raft keeps to a member at most.
-const keptConnections = 3
+const keptConnections = 4
 
 // anew sends a request until it fails for another reason than a connection that
 // had ended, or all that were kept are used up.

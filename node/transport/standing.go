@@ -14,7 +14,8 @@ import (
 // that comes after the question, also that to a heartbeat which was on its way
 // before; on a slow line the member may have voted for another leader, and the
 // two of them written much, since it gave that answer. And it counts answers
-// of members that have no vote.
+// of members that have no vote. Nor is it used to have heartbeats sent: raft's loop
+// does that, which waits for the log's disk most of the time that anybody writes.
 type standing struct {
 	mu    sync.Mutex
 	clock uint64 // counts requests and questions
@@ -83,4 +84,39 @@ func (s *standing) Holds(self string, servers []raft.Server, term, since uint64)
 		s.news = make(chan struct{})
 	}
 	return false, s.news
+}
+
+// Sound has each follower sent a heartbeat after the call, if this member leads in a term. Who
+// is away is left to raft, which tries less and less often. The answers show in Standing.
+func (t *Transport) Sound(term uint64) {
+	peers := t.led()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, f := range peers {
+		switch {
+		case f.base.Term != term || f.away:
+		case f.sounding:
+			f.soundAgain = true
+		default:
+			f.sounding = true
+			t.beside(func() { t.sound(id, f) })
+		}
+	}
+}
+
+// sound sends heartbeats, one at a time, for as long as they are wanted. What goes wrong
+// with one raft finds out by its own.
+func (t *Transport) sound(id raft.ServerID, f *follower) {
+	for again := true; again; {
+		t.mu.Lock()
+		args, target := f.base, f.target
+		f.soundAgain = false
+		t.mu.Unlock()
+		taken, _ := t.ask(id, target, &args, new(raft.AppendEntriesResponse))
+		leads := taken && t.sendsTo(id, args.Term) // else it would keep the follower from an election
+		t.mu.Lock()
+		again = leads && f.soundAgain
+		f.sounding = again
+		t.mu.Unlock()
+	}
 }

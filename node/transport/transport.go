@@ -110,6 +110,8 @@ type follower struct {
 	told    uint64   // commit index that it was sent, or is being sent
 	telling bool
 
+	sounding, soundAgain bool // a heartbeat of Sound is on its way; another one is to follow
+
 	snapshot position // the last entry of the last snapshot that it was sent, or is being sent
 	away     bool     // a request has failed, and it has not answered since
 

@@ -75,7 +75,7 @@ func (n *Node) openTable() (err error) {
 		ClusterID: n.id.ClusterID, Fatal: n.tableFailed, Logger: n.log,
 		OverlayBudget: n.opt.Limits.OverlayBytes, OverlayHard: n.opt.Limits.OverlayHard,
 		LookedUp: keyspace.LookedUp, InOrder: keyspace.InOrder, Appended: keyspace.Appended, StreamRate: streamRate,
-		Disk: folder.TableDisk(n.opt.disk, dir), Reading: n.opt.Reading,
+		Disk: folder.TableDisk(n.opt.disk, dir), Reading: n.opt.Reading, WarmBytes: int64(n.opt.memory / 2),
 	})
 	return err
 }

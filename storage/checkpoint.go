@@ -200,14 +200,16 @@ const (
 // become most of the work. A long list makes the file grow, too: see "Free pages" in DESIGN.md.
 const freeShare = 128
 
-// steps gives those that fit the data file with the free pages that it has. The caller holds disk.
+// steps gives those that fit the disk, and the data file with the free pages that it has. The caller holds disk.
 func (db *DB) steps() steps {
 	s, stats := db.opt.steps, db.file.bolt.Stats()
-	if n := (stats.FreePageN + stats.PendingPageN) / freeShare; n > s.pages {
+	n := (stats.FreePageN + stats.PendingPageN) / freeShare
+	if n > s.pages {
 		s.bytes *= int64(n) / int64(s.pages)
-		s.pages, s.rows = n, max(s.rows, n)
+		s.rows = max(s.rows, n)
 		s.leaves = max(s.leaves, min(int64(n)*int64(db.file.bolt.Info().PageSize), db.opt.OverlayBudget))
 	}
+	s.pages = db.stride.shorten(s.pages, n, db.pressed())
 	return s
 }
 
@@ -416,7 +418,14 @@ func (w *writing) scattered(rows []row, pages int64) bool {
 
 // update runs one transaction of the data file.
 func (w *writing) update(fn func(tx *bbolt.Tx) error) error {
-	return w.db.update("writing a checkpoint", fn)
+	before := w.file.bolt.Stats()
+	if err := w.db.update("writing a checkpoint", fn); err != nil {
+		return err
+	}
+	after := w.file.bolt.Stats()
+	did := after.TxStats.Sub(&before.TxStats)
+	w.db.stride.note(did.GetNodeCount(), did.GetWriteTime())
+	return nil
 }
 
 // stepGarbage removes rows of deleted objects in transactions of their own:

@@ -76,6 +76,9 @@ type Options struct {
 	// CompactRate limits how fast a compaction copies, in bytes per second.
 	// 0: 32 MB.
 	CompactRate int64
+	// WarmBytes is up to which size the data file is read into the system's memory
+	// after Open, in the background and on Linux. 0: it is not.
+	WarmBytes int64
 	// Disk tells the size of the file system that the table is on, and what is
 	// free. nil: it is not known.
 	Disk func() Disk
@@ -196,7 +199,8 @@ type DB struct {
 	// disk serialises what writes the data file. It is taken before mu, and
 	// held for as long as a checkpoint takes.
 	disk         sync.Mutex
-	copying      *rowCopy     // by a compaction; nil: none. This and the next four are guarded by disk
+	copying      *rowCopy     // by a compaction; nil: none. This and the next five are guarded by disk
+	stride       stride       // of transactions
 	collecting   bool         // a goroutine removes garbage
 	partial      bool         // the data file holds part of a checkpoint
 	closing      bool         // nothing of this begins any more
@@ -257,6 +261,7 @@ type saved struct {
 func Open(dir string, opt Options) (*DB, error) {
 	db := &DB{popular: new(popular), dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
 	db.batch.db = db
+	db.stride.pageTime = firstPageTime
 	db.turns.open(db.opt.longReaders)
 	if db.opt.Disk == nil {
 		db.opt.Disk = func() Disk { return Disk{} }
@@ -333,6 +338,7 @@ func (db *DB) start(b *base, j *journal) {
 	if j == nil {
 		db.account()
 		db.settle()
+		db.considerWarming()
 		db.disk.Lock()
 		defer db.disk.Unlock()
 		db.considerGarbage()
@@ -342,6 +348,7 @@ func (db *DB) start(b *base, j *journal) {
 	// its rows are in memory until they are all in the file.
 	db.frozen, db.state, db.saved = j.rows.of, j.state, saved{j.state, j.meta}
 	db.account()
+	db.considerWarming()
 	db.work.Go(func() { db.finish(j) })
 }
 

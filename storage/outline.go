@@ -62,6 +62,13 @@ func (db *DB) Checkpointed() (State, Meta) {
 	return db.outline.saved.state, db.outline.saved.meta
 }
 
+// isDataFile says whether no other file has taken the place of f.
+func (db *DB) isDataFile(f *file) bool {
+	db.outline.mu.RLock()
+	defer db.outline.mu.RUnlock()
+	return db.outline.base != nil && db.outline.base.file == f
+}
+
 // OverlayBytes is the memory that a checkpoint would free, in bytes: rows not
 // yet in the data file, the log entries they refer to, and large values that they replaced.
 func (db *DB) OverlayBytes() int64 { return db.overlayBytes.Load() }

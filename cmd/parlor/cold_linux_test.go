@@ -10,13 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A node comes back on a machine that has nothing of its table in memory. Clients get
-// what they have stored, and for a pipeline the disk is not waited for key by key.
+// A node comes back on a machine that has nothing of its table in memory, and reads it unasked. Then the system
+// takes it away again. Clients get what they have stored, and for a pipeline the disk is not waited for key by key.
 func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 	t.Parallel()
 	const keys, apart, pipeline = 12_000, 200, 28 // a leaf each
 	g := startGroup(t, 1, nil)
 	m := g.members[0]
+	if isTmpfs(t, m.dataDir) {
+		t.Skip("the temporary folder is in memory")
+	}
 	name := func(i int) string { return fmt.Sprintf("%06d", i) }
 	value := func(i int) string { return strings.Repeat(name(i), 40) }
 	bulk := func(i int) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value(i)), value(i)) }
@@ -28,8 +31,10 @@ func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 	c.flush(t, 2*keys)
 	c.close()
 	m.terminate(t)
-	forgetFile(t, filepath.Join(m.dataDir, "table", "data.db"))
+	m.forgetTable(t)
 	g.mustStart(t, m)
+	eventually(t, "it has read its table", m.hasReadTable)
+	m.forgetTable(t)
 
 	c = dialRaw(t, m.resp)
 	defer c.close()
@@ -53,19 +58,20 @@ func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 			}
 		}
 		waits := gauges(t.Context(), m)["parlor_table_disk_waits_total"] - before
-		if step == 0 && waits == 0 && isTmpfs(t, m.dataDir) {
-			t.Skip("the temporary folder is in memory")
-		}
 		if waits == 0 || waits > pipeline/2 {
 			t.Errorf("the disk was waited for %v times for %d of %s", waits, pipeline, tc.command(0)[0])
 		}
 	}
 }
 
-// forgetFile takes a file that nobody has open out of the page cache.
-func forgetFile(t *testing.T, path string) {
+func (m *member) hasReadTable() bool {
+	return strings.Contains(tail(m.logFile, 100), "read the data file into memory")
+}
+
+// forgetTable takes it out of the page cache, but for the pages that a process has touched.
+func (m *member) forgetTable(t *testing.T) {
 	t.Helper()
-	f, err := os.Open(path)
+	f, err := os.Open(filepath.Join(m.dataDir, "table", "data.db"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,7 @@ func TestCrowdedDisk(t *testing.T) {
 	if err := m.kill(); err != nil {
 		t.Fatal(err)
 	}
-	forgetFile(t, filepath.Join(m.dataDir, "table", "data.db"))
+	m.forgetTable(t)
 	begun := time.Now()
 	g.mustStart(t, m)
 	t.Logf("ready %.1f s after the start of a node that was killed", time.Since(begun).Seconds())

@@ -260,8 +260,8 @@ func TestStorageErrorIsFatal(t *testing.T) {
 	set(db, 1, "a", "1")
 	checkpoint(t, db)
 	db.file.bolt.MaxSize = 1
-	for i := range 100 {
-		set(db, uint64(2+i), fmt.Sprint(i), strings.Repeat("x", 1000))
+	for i := range leastPages { // one transaction on any disk: a journal would be a whole checkpoint
+		set(db, uint64(2+i), fmt.Sprint(i), strings.Repeat("x", 3000))
 	}
 	c, err := db.Freeze()
 	if err != nil {

@@ -10,7 +10,7 @@ func TestAViewThatAsksTheTableAgainIsFound(t *testing.T) {
 	db := memDB(t)
 	again := map[string]func(){
 		"a view": func() { _ = db.View(func(Reader, State) error { return nil }) },
-		"state":  func() { db.State() },
+		"its id": func() { db.ClusterID() },
 	}
 	for what, ask := range again {
 		t.Run(what, func(t *testing.T) {
@@ -22,5 +22,5 @@ func TestAViewThatAsksTheTableAgainIsFound(t *testing.T) {
 			_ = db.View(func(Reader, State) error { ask(); return nil })
 		})
 	}
-	db.State() // the lock is free again
+	db.ClusterID() // the lock is free again
 }

@@ -302,9 +302,9 @@ func (n *Node) answerReadPoint(ctx context.Context, id string, args []byte) (any
 // confirmLead returns nil if this member has led the group, in a term, at a moment after asked, a time of
 // Standing.Now: most voters have taken a request that was sent later. It fails when the member has stepped down.
 func (n *Node) confirmLead(term, asked uint64) error {
-	again := time.NewTicker(n.opt.Timing.Heartbeat / 10) // a heartbeat may be lost, and the voters may become others
+	again := time.NewTicker(n.opt.Timing.Heartbeat / 10) // the voters may become others
 	defer again.Stop()
-	for sound := true; ; {
+	for first := true; ; first = false {
 		changed := n.routes.get().changed
 		if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 			return errNotLeader
@@ -313,14 +313,12 @@ func (n *Node) confirmLead(term, asked uint64) error {
 		if yes {
 			return nil
 		}
-		if sound {
+		if first { // if these heartbeats are lost, raft's own do as well
 			n.trans.Sound(term)
 		}
 		select {
 		case <-news:
-			sound = false
 		case <-again.C:
-			sound = true
 		case <-changed:
 		case <-n.ctx.Done():
 			return errClosed

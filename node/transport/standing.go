@@ -87,7 +87,7 @@ func (s *standing) Holds(self string, servers []raft.Server, term, since uint64)
 }
 
 // Sound has each follower sent a heartbeat after the call, if this member leads in a term. Who
-// is away is left to raft, which tries less and less often. The answers show in Standing.
+// is away is being looked for already. The answers show in Standing.
 func (t *Transport) Sound(term uint64) {
 	peers := t.led()
 	t.mu.Lock()

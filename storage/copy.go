@@ -84,15 +84,16 @@ func (c *rowCopy) mirror(rows []row, most steps) error {
 		rows = rows[:sort.Search(len(rows), func(i int) bool { return bytes.Compare(rows[i].key, c.next) >= 0 })]
 	}
 	for len(rows) > 0 {
-		n := 0
+		n, pages := 0, int64(0)
 		err := c.update(func(into *rowWriter) (err error) {
 			n, err = into.putSome(rows, most.ofAnyPages())
+			pages = into.nodes()
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		size := int64(0)
+		size := pages * int64(c.bolt.Info().PageSize) // a short row takes a page, if it lies apart
 		for _, r := range rows[:n] {
 			size += int64(len(r.key) + len(r.value))
 		}

@@ -73,6 +73,11 @@ func briefly(t *testing.T, ask func(context.Context) error) error {
 func TestTheOperatorLooksAtAGroupThatIsInALongEntry(t *testing.T) {
 	t.Parallel()
 	m := formMill(t)
+	for _, n := range m.members {
+		m.wait("it to have heard the names of all", func() bool { // a vote may come first
+			return !slices.ContainsFunc(m.members, func(other *Node) bool { return n.infoOf(other.NodeID()).Name == "" })
+		})
+	}
 	m.grind(m.members...)
 	for _, n := range m.members {
 		if briefly(t, n.ReadIndex) == nil {

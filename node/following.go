@@ -9,8 +9,8 @@ import (
 // What a request to a follower that is behind has at most, where raft's has less: see transport/longer.go.
 const (
 	longBytes = 4 << 20
-	// longTime is between the writing of its first and its last entry. Small entries may be much work, and the
-	// follower answers when he has done most of it.
+	// longTime is between the writing of its first and its last entry. Small entries may come to many rows, and
+	// who is elected carries out at once all that he has: no more, then, than this member has in so long.
 	longTime = 500 * time.Millisecond
 	// entryOverhead is what an entry takes in memory besides its data, about.
 	entryOverhead = 256

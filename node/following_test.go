@@ -9,25 +9,26 @@ import (
 	"github.com/parlorchat/parlor/node/transport"
 )
 
-// measuring is a wire that notes whether a request had more entries than go ahead of raft.
+// measuring is the files of a log that note whether an append had more entries than go ahead of raft.
 type measuring struct {
-	transport.Wire
+	logFiles
 	longer *atomic.Bool
 }
 
-func (w measuring) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if len(args.Entries) > transport.AheadLimit {
-		w.longer.Store(true)
+func (m measuring) StoreLogs(logs []*raft.Log) error {
+	if len(logs) > transport.AheadLimit {
+		m.longer.Store(true)
 	}
-	return w.Wire.AppendEntries(id, target, args, resp)
+	return m.LogStore.StoreLogs(logs)
 }
 
-func TestAMemberCatchesUpInLongerRequestsThanRaftMakes(t *testing.T) {
+// What it pays for each request, a round trip and a sync, would keep it behind for good otherwise.
+func TestAMemberCatchesUpInLongerAppendsThanRaftMakes(t *testing.T) {
 	t.Parallel()
 	var longer atomic.Bool
 	g := form(t, 3, func(o *Options) {
 		o.Limits.appendMost = 2
-		o.wire = func(w transport.Wire) transport.Wire { return measuring{w, &longer} }
+		o.store = func(files raft.LogStore) raft.LogStore { return measuring{logFiles{files}, &longer} }
 	})
 	f := g.follower()
 	dir, other := g.members[f].opt.Dir, g.others(g.members[f])[0]
@@ -37,7 +38,7 @@ func TestAMemberCatchesUpInLongerRequestsThanRaftMakes(t *testing.T) {
 	g.restart(f, dir)
 	g.converge()
 	if !longer.Load() {
-		t.Error("it was sent two entries at a time")
+		t.Error("it has stored a few entries at a time")
 	}
 }
 

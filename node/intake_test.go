@@ -16,6 +16,7 @@ const (
 // formWithASlowOne gives a group of three, and its member whose checkpoints come only when the test says so.
 func formWithASlowOne(t *testing.T) (g *group, slow *Node) {
 	g = form(t, 3, func(o *Options) {
+		o.Limits.LogEntries = 2 * 64 // so a request has 64 entries at most
 		if filepath.Base(o.Dir) == "m2" {
 			o.Limits.OverlayBytes, o.Limits.OverlayHard, o.Limits.CheckpointEvery = 1<<30, slowHard, time.Hour
 			o.Timing.Heartbeat, o.Timing.Election = time.Minute, time.Minute // it is not to lead

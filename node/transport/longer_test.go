@@ -1,9 +1,7 @@
 package transport
 
 import (
-	"errors"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -53,31 +51,4 @@ func TestWhatADeposedLeaderFindsInHisLogIsNotSent(t *testing.T) {
 	if got, want := w.next(t), "term 3, after 8/3, 2 entries, committed 0"; got != want {
 		t.Errorf("it was sent %q, want %q", got, want)
 	}
-}
-
-func TestALongRequestIsStoredAsThereIsRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBehind(t)
-		b.takes.Store(4)
-		first := b.send(0, 3*behindPiece+1)
-		b.is(behindPiece, 4)
-		b.takes.Store(behindPiece)
-		b.is(2*behindPiece, behindPiece)
-
-		again := b.send(0, 3*behindPiece+1)
-		if err := <-first; !errors.Is(err, errNotTaken) {
-			t.Errorf("the request that was sent again ends with %v", err)
-		}
-		b.is(2*behindPiece, behindPiece)
-		if len(again) > 0 {
-			t.Fatalf("it is answered before all is stored: %v", <-again)
-		}
-		b.takes.Store(1000)
-		must(t, <-again)
-		b.is(3*behindPiece+1, 3*behindPiece+1)
-
-		if err := <-b.send(500, 1000); !errors.Is(err, errRefused) {
-			t.Errorf("one that does not fit the log ends with %v", err)
-		}
-	})
 }

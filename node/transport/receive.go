@@ -47,7 +47,6 @@ type receiver struct {
 	told uint64                     // the commit index of the last news
 	owed *raft.AppendEntriesRequest // news of which raft has heard a part only
 	held *raft.RPC                  // the request that they are of, if it waits
-	long *longRequest               // nil: none is under way
 }
 
 // run ends with Close.
@@ -58,19 +57,13 @@ func (r *receiver) run() {
 		if r.owed != nil {
 			applied, look = r.member.Applied, time.After(takesLook)
 		}
-		var piece <-chan raft.RPCResponse
-		if r.long != nil {
-			piece = r.long.answered
-		}
 		select {
 		case rpc := <-r.Wire.Consumer():
 			if args, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-				r.begin(rpc, args)
+				r.receive(rpc, args)
 			} else {
 				r.pass(r.watchInstall(rpc))
 			}
-		case answer := <-piece:
-			r.pieceAnswered(answer)
 		case <-applied:
 		case <-look:
 		case <-r.ended:
@@ -82,8 +75,9 @@ func (r *receiver) run() {
 	}
 }
 
-// receive takes an append in, or a piece of one.
+// receive takes an append in.
 func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
+	r.hear()
 	r.leaderCommit.Store(args.LeaderCommitIndex)
 	entries, takes := len(args.Entries) > 0, r.member.Takes()
 	if entries {

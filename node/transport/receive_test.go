@@ -84,8 +84,6 @@ type behind struct {
 
 const behindSilence = 100 * time.Millisecond
 
-const behindPiece = 100
-
 func newBehind(t *testing.T) *behind {
 	b := &behind{t: t, fsm: &raft.MockFSM{}}
 	addr, own := raft.NewInmemTransport("")
@@ -94,7 +92,7 @@ func newBehind(t *testing.T) *behind {
 	b.leader.Connect(addr, own)
 	config, log := raft.DefaultConfig(), raft.NewInmemStore()
 	config.LocalID, config.LogOutput = "f", io.Discard
-	trans := New(Member{Takes: b.takes.Load, Silence: behindSilence, Piece: behindPiece}, own)
+	trans := New(Member{Takes: b.takes.Load, Silence: behindSilence}, own)
 	var err error
 	b.raft, err = raft.NewRaft(config, b.fsm, log, log, raft.NewInmemSnapshotStore(), trans)
 	must(t, err)

@@ -61,8 +61,6 @@ type Member struct {
 	Installed func(index, term uint64)
 	// Following gives entries of the member's log that come right after some which are about to be sent, and may go with them.
 	Following func(sent []*raft.Log) []*raft.Log
-	// Piece is how many entries of a request the member stores at a time; 0: all.
-	Piece int
 	// Takes is the last entry that the member's state machine may be given now, while it follows. It is
 	// called for each append, by one goroutine.
 	Takes func() uint64

@@ -73,8 +73,8 @@ huge-group: ## three nodes with GB=4 of values and 1 GB of memory each: two join
 crowded: ## a node with GB=4 of values on a disk (FS=ext4, xfs, btrfs) that has no room to compact them: its file does not grow (Linux, root)
 	PARLOR_CROWDED=$(or $(GB),4) PARLOR_FS=$(FS) go test ./cmd/parlor -run 'TestCrowdedDisk$$' -count=1 -timeout 3h -v
 
-slow-disks: ## three nodes on disks that take 100 requests a second: a cold start, a write of half a minute, checkpoints (Linux, root)
-	PARLOR_SLOW_DISKS=$(or $(IOPS),100) go test ./cmd/parlor -run 'TestSlowDisks$$' -count=1 -timeout 30m -v
+slow-disks: ## three nodes on disks that take 100 requests a second: a cold start, a write of half a minute, checkpoints; a leader who alone has one (Linux, root)
+	PARLOR_SLOW_DISKS=$(or $(IOPS),100) go test ./cmd/parlor -run 'TestSlowDisks' -count=1 -timeout 30m -v
 
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
 	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v

@@ -148,6 +148,7 @@ type batcher struct {
 
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
+	entries  stopwatch     // until they have landed
 }
 
 // run makes entries until ctx ends or raft refuses one. On return nothing of
@@ -172,6 +173,7 @@ func (b *batcher) run(ctx context.Context) error {
 		items, copies := scratch.items, scratch.load.copies
 		b.underWay.Add(int64(items))
 		started, before := time.Now(), b.rows.Written()
+		b.entries.begin(1)
 		b.pad(len(entry))
 		future := b.raft.ApplyLog(raft.Log{Data: entry}, 0)
 		var copied chan struct{}
@@ -186,6 +188,7 @@ func (b *batcher) run(ctx context.Context) error {
 			if err := future.Error(); err != nil {
 				cancel(err)
 			}
+			b.entries.end()
 			b.metrics.entryLatency.UpdateDuration(started)
 			b.copies.landed(copies, b.rows.Written()-before)
 			b.underWay.Add(-int64(items))

@@ -144,6 +144,7 @@ type Timing struct {
 	Scrub     time.Duration // between pieces of their tables that they compare; default 16 s
 	Calm      time.Duration // there must be enough room for so long until an alarm ends; default 5 s
 	Forgive   time.Duration // until the leader ends the alarm of a member that does not answer; default 30 s
+	Outpaced  time.Duration // a leader who has been much slower than the others for so long hands over; default 20 s
 }
 
 func (o Options) withDefaults() Options {
@@ -208,6 +209,7 @@ func (t Timing) withDefaults() Timing {
 	orDefault(&t.Scrub, 16*time.Second)
 	orDefault(&t.Calm, 5*time.Second)
 	orDefault(&t.Forgive, 30*time.Second)
+	orDefault(&t.Outpaced, 20*time.Second)
 	return t
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,11 +15,12 @@ type logFiles struct{ raft.LogStore }
 
 func (f logFiles) IsMonotonic() bool { return f.LogStore.(raft.MonotonicLogStore).IsMonotonic() }
 
-// disk is the files of a log on a disk that can be held up.
+// disk is the files of a log on a disk that can be held up, or made slow.
 type disk struct {
 	logFiles
-	mu   sync.Mutex
-	held chan struct{} // appends wait until it is closed; nil: they do not
+	mu    sync.Mutex
+	held  chan struct{} // appends wait until it is closed; nil: they do not
+	takes atomic.Int64  // nanoseconds that each one takes longer
 }
 
 func (d *disk) StoreLogs(logs []*raft.Log) error {
@@ -28,6 +30,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if held != nil {
 		<-held
 	}
+	time.Sleep(time.Duration(d.takes.Load()))
 	return d.LogStore.StoreLogs(logs)
 }
 
@@ -49,7 +52,7 @@ func (d *disk) hold(t *testing.T) (release func()) {
 
 // formWithDisks forms a group and gives each member's disk, by its folder. A leader
 // that is not heard of for a moment on a busy machine stays one.
-func formWithDisks(t *testing.T, tune func(*Options)) (*group, func(m *Node) *disk) {
+func formWithDisks(t testing.TB, tune func(*Options)) (*group, func(m *Node) *disk) {
 	var mu sync.Mutex
 	disks := map[string]*disk{}
 	g := form(t, 3, func(o *Options) {
@@ -200,20 +203,14 @@ func TestWritesAtFollowersDoNotWaitForTheCommitTimeout(t *testing.T) {
 // BenchmarkSetOnSlowDisks is replicated SETs of three members with a disk each,
 // of which each takes 2 ms for an append.
 func BenchmarkSetOnSlowDisks(b *testing.B) {
-	g := form(b, 3, func(o *Options) {
-		o.store = func(files raft.LogStore) raft.LogStore { return slowDisk{logFiles{files}} }
-	})
+	g, diskOf := formWithDisks(b, nil)
+	for _, m := range g.members {
+		diskOf(m).takes.Store(int64(2 * time.Millisecond))
+	}
 	m := g.members[g.leader()]
 	for b.Loop() {
 		g.do(m, "SET", "k", "v")
 	}
-}
-
-type slowDisk struct{ logFiles }
-
-func (d slowDisk) StoreLogs(logs []*raft.Log) error {
-	time.Sleep(2 * time.Millisecond)
-	return d.LogStore.StoreLogs(logs)
 }
 
 // raft's loop stands still with the disk. What is committed can be read all the same, on every member.

@@ -33,6 +33,7 @@ type nodeMetrics struct {
 	checkpointBytes *metrics.Counter             // of rows and tombstones, as they were in memory
 	leaderChanges   *metrics.Counter
 	elected         *metrics.Counter
+	outpaced        *metrics.Counter
 	snapshotsSent   *metrics.Counter
 	snapshotsIn     *metrics.Counter
 	bytesSent       *metrics.Counter
@@ -65,6 +66,7 @@ func newMetrics(set *metrics.Set) *nodeMetrics {
 		checkpointBytes: set.GetOrCreateCounter("parlor_checkpoint_bytes_total"),
 		leaderChanges:   set.GetOrCreateCounter("parlor_leader_changes_total"),
 		elected:         set.GetOrCreateCounter("parlor_elections_won_total"),
+		outpaced:        set.GetOrCreateCounter("parlor_leader_outpaced_total"),
 		snapshotsSent:   set.GetOrCreateCounter("parlor_snapshots_sent_total"),
 		snapshotsIn:     set.GetOrCreateCounter("parlor_snapshots_received_total"),
 		bytesSent:       set.GetOrCreateCounter("parlor_snapshot_sent_bytes_total"),

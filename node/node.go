@@ -74,6 +74,8 @@ type Node struct {
 	readers          sync.Pool // of windows that short reads have used
 	quarantined      ward
 	peers            peerFigures
+	applying         stopwatch               // of the state machine
+	pace             paceKeeper              // of watchingPeers
 	looking          sync.Mutex              // at the room: watchRoom
 	tight            time.Time               // when there was too little room; guarded by looking
 	giving           atomic.Bool             // free pages of the table back to the disk
@@ -246,7 +248,7 @@ func (n *Node) start(context.Context) error {
 	n.openPort(ln)
 	n.wal.ahead = n.trans.Ahead
 	n.checkpointed.Store(time.Now().UnixNano())
-	if n.raft, err = raft.NewRaft(n.raftConfig(), watchedFSM{n.fsm, n.metrics.apply, &n.solitude.changes}, keptLog{n.logs, n}, n.stable, n.snapshots, n.trans); err != nil {
+	if n.raft, err = raft.NewRaft(n.raftConfig(), watchedFSM{n.fsm, n.metrics.apply, &n.applying, &n.solitude.changes}, keptLog{n.logs, n}, n.stable, n.snapshots, n.trans); err != nil {
 		ln.Close()
 		n.trans.Close()
 		return fmt.Errorf("starting raft: %w", err)
@@ -322,6 +324,7 @@ func (n *Node) openPort(ln net.Listener) {
 		callDiffers:   n.answerDiffers,
 		callRoom:      n.answerRoom,
 		callGone:      n.answerGone,
+		callDistances: n.answerDistances,
 		callRead:      n.answerRead,
 	}}
 	n.port = link.NewPort(ln, n.guard.Server(), n.guard.Still, n.log)

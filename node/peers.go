@@ -24,10 +24,12 @@ type peerFigures struct {
 }
 
 type peerFigure struct {
-	reachable bool
-	lag       uint64        // entries of the leader's log that it has not applied
-	skew      time.Duration // its clock before the leader's
+	lag   uint64        // entries of the leader's log that it has not applied
+	skew  time.Duration // its clock before the leader's
+	state *memberState  // nil: it has not answered
 }
+
+func (p peerFigure) reachable() bool { return p.state != nil }
 
 func (f *peerFigures) set(of map[string]peerFigure) {
 	f.mu.Lock()
@@ -45,9 +47,9 @@ func (f *peerFigures) write(w io.Writer) {
 		known func(peerFigure) bool
 		value func(peerFigure) float64
 	}{
-		{"parlor_peer_reachable", func(peerFigure) bool { return true }, func(p peerFigure) float64 { return oneIf(p.reachable) }},
-		{"parlor_peer_lag_entries", func(p peerFigure) bool { return p.reachable }, func(p peerFigure) float64 { return float64(p.lag) }},
-		{"parlor_peer_clock_skew_seconds", func(p peerFigure) bool { return p.reachable }, func(p peerFigure) float64 { return p.skew.Seconds() }},
+		{"parlor_peer_reachable", func(peerFigure) bool { return true }, func(p peerFigure) float64 { return oneIf(p.reachable()) }},
+		{"parlor_peer_lag_entries", peerFigure.reachable, func(p peerFigure) float64 { return float64(p.lag) }},
+		{"parlor_peer_clock_skew_seconds", peerFigure.reachable, func(p peerFigure) float64 { return p.skew.Seconds() }},
 	} {
 		first := true
 		for _, id := range slices.Sorted(maps.Keys(of)) {
@@ -68,8 +70,12 @@ func (n *Node) watchingPeers(ctx context.Context) {
 	every := time.NewTicker(n.opt.Timing.Compare)
 	defer every.Stop()
 	defer n.peers.set(nil)
+	n.pace.begin(n.opt.Timing.Outpaced, time.Now())
 	for {
-		n.peers.set(n.askPeers(ctx))
+		l := n.lookAtSelf(ctx)
+		peers := n.askPeers(ctx)
+		n.peers.set(peers)
+		n.giveWayIfOutpaced(ctx, l, peers)
 		select {
 		case <-every.C:
 		case <-ctx.Done():
@@ -106,7 +112,7 @@ func (n *Node) askPeer(ctx context.Context, id string) (p peerFigure) {
 	if st == nil {
 		return p
 	}
-	p.reachable, p.lag = true, last-min(st.Applied, last)
+	p.state, p.lag = st, last-min(st.Applied, last)
 	if st.Wall > 0 {
 		p.skew = time.UnixMilli(st.Wall).Sub(asked.Add(time.Since(asked) / 2))
 	}
@@ -118,18 +124,21 @@ func (n *Node) askPeer(ctx context.Context, id string) (p peerFigure) {
 type watchedFSM struct {
 	*raftfsm.FSM
 	took    *metrics.PrometheusHistogram
+	busy    *stopwatch
 	changes *atomic.Uint64
 }
 
 // ApplyBatch is part of raft.BatchingFSM.
 func (f watchedFSM) ApplyBatch(logs []*raft.Log) []any {
 	started := time.Now()
+	f.busy.begin(len(logs))
 	for _, l := range logs {
 		if l.Type == raft.LogConfiguration {
 			f.changes.Add(1)
 		}
 	}
 	answers := f.FSM.ApplyBatch(logs)
+	f.busy.end()
 	f.took.UpdateDuration(started)
 	return answers
 }

@@ -23,6 +23,7 @@ type watchedLog struct {
 	ahead    func([]*raft.Log) // is told of entries before they are stored; nil: nobody
 	observed func(seconds float64)
 	recent   recentTimes
+	busy     stopwatch
 
 	grown chan struct{} // capacity 1: step bytes have come since it was taken
 	step  uint64        // 0: nobody is told
@@ -68,9 +69,11 @@ func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 		l.ahead(logs)
 	}
 	started := time.Now()
+	l.busy.begin(1)
 	l.appends.Add(1)
 	err := l.LogStore.StoreLogs(logs)
 	l.appends.Add(1)
+	l.busy.end()
 	took := time.Since(started).Seconds()
 	l.observed(took)
 	l.recent.add(took)

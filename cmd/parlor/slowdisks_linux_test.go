@@ -20,10 +20,7 @@ import (
 // TestSlowDisks has three nodes on disks that take PARLOR_SLOW_DISKS reads a second, and as many writes, as small
 // volumes of clouds do. They may be slow then, but none may end or seem stuck. See make slow-disks.
 func TestSlowDisks(t *testing.T) {
-	iops, err := strconv.Atoi(os.Getenv("PARLOR_SLOW_DISKS"))
-	if err != nil {
-		t.Skip("set PARLOR_SLOW_DISKS to how many requests a second the disks take")
-	}
+	iops := slowRequests(t)
 	groups := []string{slowDisk(t, iops), slowDisk(t, iops), slowDisk(t, iops)} // first: they go after the nodes
 	g := startGroup(t, 3, nil)
 	fillOrders(t, g.members[0], 50*iops)
@@ -35,8 +32,7 @@ func TestSlowDisks(t *testing.T) {
 		if err := g.startMember(m); err != nil {
 			t.Fatal(err)
 		}
-		p, _ := m.process()
-		mustWrite(t, filepath.Join(groups[i], "cgroup.procs"), strconv.Itoa(p.Pid))
+		m.moveTo(t, groups[i])
 	}
 	for _, m := range g.members {
 		eventually(t, m.name+" has read its table", m.hasReadTable)
@@ -45,6 +41,52 @@ func TestSlowDisks(t *testing.T) {
 
 	sortFromTheDisk(t, g) // first: pages that a node has touched cannot be taken away
 	writeBesideCheckpoints(t, g)
+}
+
+// TestSlowDisksAtOneNode has the leader's disk become a third as fast as that. The group is to do without him, and he
+// is to keep up all the same.
+func TestSlowDisksAtOneNode(t *testing.T) {
+	group := slowDisk(t, slowRequests(t)/3)
+	g := startGroup(t, 3, nil)
+	slow := g.leader(t)
+	other := g.members[(slices.Index(g.members, slow)+1)%3]
+	c := dialRaw(t, other.resp)
+	defer c.close()
+	write := func(d time.Duration) (perSecond int) {
+		written := 0
+		for began := time.Now(); time.Since(began) < d; written++ {
+			c.send("INCR", "n")
+			if reply := c.flush(t, 1)[0]; reply[0] != ':' {
+				t.Fatalf("a write is answered %q", reply)
+			}
+		}
+		return int(float64(written) / d.Seconds())
+	}
+	t.Logf("%d writes a second at first", write(5*time.Second))
+	slow.moveTo(t, group)
+	began := time.Now()
+	t.Logf("%d while the leader is slow", write(5*time.Second))
+	eventually(t, "he hands over", func() bool { write(time.Second); return g.leader(t) != slow })
+	t.Logf("he has handed over after %.0f s; then %d", time.Since(began).Seconds(), write(30*time.Second))
+	if status := slow.status("/readyz"); status != http.StatusOK {
+		t.Errorf("he answers %d to /readyz, at entry %.0f of %.0f", status,
+			gauges(t.Context(), slow)["parlor_applied_index"], gauges(t.Context(), other)["parlor_applied_index"])
+	}
+}
+
+func slowRequests(t *testing.T) int {
+	iops, err := strconv.Atoi(os.Getenv("PARLOR_SLOW_DISKS"))
+	if err != nil {
+		t.Skip("set PARLOR_SLOW_DISKS to how many requests a second the disks take")
+	}
+	return iops
+}
+
+// moveTo puts a node's process into a control group.
+func (m *member) moveTo(t *testing.T, group string) {
+	t.Helper()
+	p, _ := m.process()
+	mustWrite(t, filepath.Join(group, "cgroup.procs"), strconv.Itoa(p.Pid))
 }
 
 // slowDisk gives the folder of a control group, of either version, whose processes get so many requests a second

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -528,7 +527,7 @@ func TestManyFreePagesMakeForFewerTransactionsWhereThereIsMemory(t *testing.T) {
 			for i := range objects {
 				set(db, uint64(1+i), "h"+objectID(i)+"body", strings.Repeat("v", size))
 			}
-			set(db, objects+1, "spare", strings.Repeat("v", 32*freeShare*os.Getpagesize()))
+			set(db, objects+1, "spare", strings.Repeat("v", 32*freeShare*boltPage))
 			checkpoint(t, db)
 			set(db, objects+2, "spare", "is free now")
 			checkpoint(t, db)

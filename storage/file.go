@@ -135,6 +135,10 @@ func newFile(b *bbolt.DB, path string, size int64) *file {
 	return f
 }
 
+// boltPage is the size of the pages of a new data file. bbolt would take the system's, 16 or 64 KB on some ARM
+// machines, and a checkpoint would write that much for each short row that lies apart. A file with another size is read and written all the same.
+const boltPage = 4 << 10
+
 // boltOptions: the map is far larger than the file, because a write
 // transaction that outgrows it would wait for all readers, and one of them is
 // always there. MaxSize turns that wait into an error.
@@ -142,6 +146,7 @@ func boltOptions(mapSize int64) *bbolt.Options {
 	o := &bbolt.Options{
 		Timeout:      lockTimeout,
 		FreelistType: bbolt.FreelistMapType,
+		PageSize:     boltPage,
 	}
 	if runtime.GOOS == "windows" {
 		return o // there the file is as large as its map
@@ -170,7 +175,7 @@ func createFile(dir, path, clusterID string) error {
 	if err := os.Remove(tmp); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("creating data file: %w", err)
 	}
-	b, err := bbolt.Open(tmp, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
+	b, err := bbolt.Open(tmp, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, PageSize: boltPage})
 	if err != nil {
 		return fmt.Errorf("creating data file: %w", err)
 	}

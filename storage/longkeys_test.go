@@ -3,7 +3,6 @@ package storage
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -120,7 +119,7 @@ func TestATableOfLongKeysIsCheckedInLittleMemory(t *testing.T) {
 		}
 		return true
 	}
-	if err := r.all(int64(len(file))-trailerSize, os.Getpagesize()); err != nil || seen != rows {
+	if err := r.all(int64(len(file))-trailerSize, boltPage); err != nil || seen != rows {
 		t.Fatalf("%d rows of %d: %v", seen, rows, err)
 	}
 	if highest > 8*most {

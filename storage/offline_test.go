@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"go.etcd.io/bbolt"
 )
 
 // half gives a folder with a table of which most rows were deleted.
@@ -109,5 +111,35 @@ func TestOfflineToolsRefuse(t *testing.T) {
 				t.Error("a file that is no table was accepted")
 			}
 		})
+	}
+}
+
+// Earlier programs took the size of the system's pages.
+func TestATableWithLargerPagesIsUsedAndCompactedToOurs(t *testing.T) {
+	dir := t.TempDir()
+	b, err := bbolt.Open(filepath.Join(dir, dataName), 0o600, &bbolt.Options{PageSize: 64 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(b.Update(func(tx *bbolt.Tx) error { return initFile(tx, "g") }), b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	db, other := openDB(t, dir, Options{ClusterID: "g"}), tempDB(t, Options{ClusterID: "g"})
+	rows := map[string]string{"short": "v", "long": strings.Repeat("v", 100_000)}
+	set(db, 1, "short", rows["short"], "long", rows["long"])
+	checkpoint(t, db)
+	install(t, other, sendAll(t, db), nil)
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Compact(dir, CompactOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	db = openDB(t, dir, Options{ClusterID: "g"})
+	defer db.Close()
+	for want, db := range map[int]*DB{64 << 10: other, boltPage: db} {
+		if got := dbContents(t, db); !maps.Equal(got, rows) || db.Stats().PageSize != want {
+			t.Errorf("%d rows in pages of %d bytes, want %d in %d", len(got), db.Stats().PageSize, len(rows), want)
+		}
 	}
 }

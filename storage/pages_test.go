@@ -20,7 +20,7 @@ func TestAnyBitOfATableMayTurnOver(t *testing.T) {
 	to := tempDB(t, Options{ClusterID: "g", light: true})
 	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(1, 2))
-	pageSize := os.Getpagesize()
+	pageSize := boltPage
 	for at := 0; at < len(good); at++ {
 		if at%pageSize >= pageHeader && rng.IntN(50) > 0 {
 			continue

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 )
@@ -46,7 +45,7 @@ func swept(t *testing.T, file []byte, most sweep) (rows map[string]string, damag
 	r := &fileReader{file: disk, most: most}
 	r.found = func(err error) bool { damage = append(damage, err); return true }
 	r.row = func(key, value []byte) bool { rows[string(key)] = string(value); return true }
-	if err := r.all(disk.Size(), os.Getpagesize()); err != nil {
+	if err := r.all(disk.Size(), boltPage); err != nil {
 		t.Fatal(err)
 	}
 	return rows, damage, disk.reads
@@ -54,12 +53,12 @@ func swept(t *testing.T, file []byte, most sweep) (rows map[string]string, damag
 
 func TestATableIsCheckedAsItLiesOnTheDisk(t *testing.T) {
 	t.Parallel()
-	want, file := usedTable(t, 8, 5*os.Getpagesize())
+	want, file := usedTable(t, 8, 5*boltPage)
 	rows, damage, reads := swept(t, file, sweep{sweepPages, sweepBytes})
 	if len(damage) > 0 || !maps.Equal(rows, want) {
 		t.Fatalf("%d rows of %d; %v", len(rows), len(want), damage)
 	}
-	if pages := len(file) / os.Getpagesize(); reads > pages/8 {
+	if pages := len(file) / boltPage; reads > pages/8 {
 		t.Errorf("the disk was asked %d times for %d pages", reads, pages)
 	}
 }
@@ -68,7 +67,7 @@ func TestATableIsCheckedAsItLiesOnTheDisk(t *testing.T) {
 func TestAPageOutOfPlaceIsFoundHoweverTheFileIsSwept(t *testing.T) {
 	t.Parallel()
 	want, good := usedTable(t, 200, 600)
-	size := os.Getpagesize()
+	size := boltPage
 	order := binary.NativeEndian
 	var single []int // where the pages begin that do not go on in the next one
 	for at := 2 * size; at < len(good); at += size {

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"os"
 	"time"
 )
 
@@ -39,7 +38,7 @@ func (db *DB) warm(f *file, t tree) (read int64) {
 		}
 		t.cache.system.ask(t.mapped, s)
 		// The last page stands for all: those that are awaited count as this process's memory.
-		t.cache.system.await(t.mapped, span{s.to - int64(os.Getpagesize()), s.to})
+		t.cache.system.await(t.mapped, span{s.to - 1, s.to})
 		read += s.to - s.from
 	}
 	return read

@@ -30,3 +30,19 @@ func TestFractionsAreTheSameEverywhere(t *testing.T) {
 		t.Errorf("the replies have the sum %s, want %s", got, want)
 	}
 }
+
+func TestNumbersThatFitNoIntegerAreTheSameEverywhere(t *testing.T) {
+	t.Parallel()
+	o := newOurs()
+	o.do("RPUSH", "list", "element")
+	const highest = "\xf3\x3c\xcf" // four registers of 51
+	o.do("SET", "full", "HYLL"+strings.Repeat("\x00", 11)+"\x80"+strings.Repeat(highest, 4096))
+	for command, want := range map[string]string{
+		"BRPOP list 9223372036854775": `["list" "element"]`,
+		"PFCOUNT full":                "9223372036854775807",
+	} {
+		if got := show(o.do(strings.Fields(command)...)); got != want {
+			t.Errorf("%s: %s, want %s", command, got, want)
+		}
+	}
+}

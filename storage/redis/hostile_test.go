@@ -1,7 +1,11 @@
 package redis_test
 
 import (
+	"fmt"
+	"hash/crc32"
+	"io"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 
@@ -21,11 +25,12 @@ type hostile struct {
 	*redistest.Maker
 	t       *testing.T
 	lengths map[string]int // that some names are brought to
+	told    io.Writer      // gets a line for each command; nil: nobody
 }
 
 func newHostile(t *testing.T, seed uint64) hostile {
 	o := newOurs()
-	h := hostile{o, &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: o.state.Now / 1000}, t, map[string]int{}}
+	h := hostile{o, &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: o.state.Now / 1000}, t, map[string]int{}, nil}
 	if seed%4 == 0 {
 		for _, name := range []string{"string0", "hash0", "set0", "zset0", "list0", "stream0", "far0", "group0", "consumer0"} {
 			h.lengths[name] = keyspace.MaxKey
@@ -43,7 +48,12 @@ func (h hostile) do(args ...string) command.Reply {
 			args[i] += strings.Repeat("\xff", n-len(name))
 		}
 	}
-	return h.ours.do(args...)
+	reply := h.ours.do(args...)
+	if h.told != nil {
+		shown := show(reply)
+		fmt.Fprintf(h.told, "%.40q %.80q, sum %x, state %s\n", args, shown, crc32.ChecksumIEEE([]byte(shown)), h.state.Hash)
+	}
+	return reply
 }
 
 // play sends n commands while time passes.
@@ -89,12 +99,23 @@ func (h hostile) check() {
 	}
 }
 
-// PARLOR_DIFFERENTIAL sets how many commands.
+// PARLOR_DIFFERENTIAL sets how many commands. PARLOR_TRANSCRIPT names a file for what comes of each, which must be
+// the same on every processor: see make portable.
 func TestAHostileClientBreaksNothing(t *testing.T) {
 	t.Parallel()
 	total, seed := redistest.Game(t, 20_000)
+	var told io.Writer
+	if path := os.Getenv("PARLOR_TRANSCRIPT"); path != "" {
+		f, err := os.Create(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		told = f
+	}
 	for ; total > 0; seed++ {
 		h := newHostile(t, seed)
+		h.told = told
 		for range 20 {
 			h.play(100)
 			h.check()

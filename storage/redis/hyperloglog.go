@@ -311,7 +311,11 @@ func (c *hllHistogram) estimate() int64 {
 		z = (z + with(j)) * 0.5
 	}
 	z += float64(m * hllSigma(with(0)/m))
-	return int64(math.Round(0.721347520444481703680 * m * m / z))
+	count := math.Round(0.721347520444481703680 * m * m / z)
+	if count >= 1<<63 { // of registers that somebody has set; what it is as an integer differs between processors
+		return math.MaxInt64
+	}
+	return int64(count)
 }
 
 func hllSigma(x float64) float64 {

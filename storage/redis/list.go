@@ -63,8 +63,11 @@ func ParseWait(arg []byte, now int64) (ms int64, err error) {
 	if seconds < 0 {
 		return 0, command.Errorf("ERR", "timeout is negative")
 	}
-	ms = int64(math.Ceil(seconds * 1000))
-	if ms > math.MaxInt64-now {
+	whole := math.Ceil(seconds * 1000)
+	if whole >= 1<<63 { // the most that Redis takes; what it is as an integer differs between processors
+		return 0, nil
+	}
+	if ms = int64(whole); ms > math.MaxInt64-now {
 		return 0, command.Errorf("ERR", "timeout is out of range")
 	}
 	return ms, nil

@@ -209,6 +209,9 @@ func (b *base) size() int64 { return b.tx.Size() + trailerSize }
 // far apart, and with ErrNoRoom if the disk fills up while the rest is put aside
 // for a slow reader (see spool); another stream may be opened then.
 func (s *Stream) Read(p []byte) (int, error) {
+	if err := s.ctx.Err(); err != nil { // the pipe hears of it a moment later
+		return 0, s.cause(err)
+	}
 	s.stall.Stop()
 	defer s.stall.Reset(s.patience)
 	if s.limit != nil && len(p) > s.limit.Burst() {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"math/big"
 	"net"
@@ -24,6 +25,7 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+	"github.com/valyala/fasthttp"
 
 	"github.com/parlorchat/parlor/crowd"
 	"github.com/parlorchat/parlor/node/doctor"
@@ -158,9 +160,9 @@ func TestACertificateIsExchangedUnderOpenConnections(t *testing.T) {
 	https, err := s.secure(doorFiles{"HTTP", f.cert, f.key}, "http/1.1")
 	f.must(err)
 	door := newHTTPSDoor(plain, https)
-	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") })}
+	srv := &fasthttp.Server{Handler: func(c *fasthttp.RequestCtx) { fmt.Fprint(c, "hello") }, Logger: log.New(io.Discard, "", 0)}
 	go func() { _ = srv.Serve(door) }()
-	t.Cleanup(func() { _ = srv.Close() })
+	t.Cleanup(func() { _ = srv.Shutdown() })
 	type client struct {
 		conn *tls.Conn
 		r    *bufio.Reader

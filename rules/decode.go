@@ -30,7 +30,7 @@ func parseJSON(doc []byte) (any, *Error) {
 		return nil, err
 	}
 	if _, tokErr := d.json.Token(); tokErr != io.EOF {
-		return nil, &Error{Message: "there is something after the end of the JSON document, " + d.place(d.json.InputOffset())}
+		return nil, d.syntax()
 	}
 	return v, nil
 }
@@ -46,7 +46,7 @@ func (d *decoder) value(path string, depth int) (any, *Error) {
 	}
 	tok, err := d.json.Token()
 	if err != nil {
-		return nil, d.syntax(err)
+		return nil, d.syntax()
 	}
 	switch tok {
 	case json.Delim('{'):
@@ -62,11 +62,11 @@ func (d *decoder) object(path string, depth int) (any, *Error) {
 	for d.json.More() {
 		tok, err := d.json.Token()
 		if err != nil {
-			return nil, d.syntax(err)
+			return nil, d.syntax()
 		}
 		key, ok := tok.(string)
 		if !ok {
-			return nil, &Error{path, "not valid JSON: a name must be a string, " + d.place(d.json.InputOffset())}
+			return nil, d.syntax()
 		}
 		at := join(path, key)
 		if _, twice := out[key]; twice {
@@ -79,7 +79,7 @@ func (d *decoder) object(path string, depth int) (any, *Error) {
 		out[key] = v
 	}
 	if _, err := d.json.Token(); err != nil {
-		return nil, d.syntax(err)
+		return nil, d.syntax()
 	}
 	return out, nil
 }
@@ -94,20 +94,23 @@ func (d *decoder) array(path string, depth int) (any, *Error) {
 		out = append(out, v)
 	}
 	if _, err := d.json.Token(); err != nil {
-		return nil, d.syntax(err)
+		return nil, d.syntax()
 	}
 	return out, nil
 }
 
-func (d *decoder) syntax(err error) *Error {
+// syntax says why the document is no JSON. The errors of Token do not say where, or not alike in all versions of Go.
+func (d *decoder) syntax() *Error {
 	var s *json.SyntaxError
 	switch {
-	case errors.As(err, &s):
-		return &Error{Message: "not valid JSON: " + s.Error() + ", " + d.place(s.Offset)}
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case !errors.As(json.Unmarshal(d.doc, new(json.RawMessage)), &s):
+		return &Error{Message: "not valid JSON"}
+	case strings.HasPrefix(s.Error(), "unexpected end"):
 		return &Error{Message: "not valid JSON: it ends too early"}
+	case strings.HasSuffix(s.Error(), "after top-level value"):
+		return &Error{Message: "there is something after the end of the JSON document, " + d.place(s.Offset)}
 	}
-	return &Error{Message: "not valid JSON: " + err.Error()}
+	return &Error{Message: "not valid JSON: " + s.Error() + ", " + d.place(s.Offset)}
 }
 
 // place gives the line and column (in bytes, from 1) of an offset.

@@ -46,7 +46,7 @@ differential: ## a million random commands against a real redis-server, a millio
 redis-suite: build ## Redis's own tests, of a checkout of 7.0.15 at REDIS_SRC=…, against this build (UNITS=…; Linux, tclsh)
 	testdata/redis-suite/run.sh $(CURDIR)/parlor "$(REDIS_SRC)" $(UNITS)
 
-portable: ## COMMANDS=100000 hostile ones, the golden vectors and the chat's scenarios come to the same on arm64 as here (amd64, qemu-user)
+portable: ## COMMANDS=100000 hostile ones, the golden vectors and the chat's scenarios come to the same on arm64 and with the next Go (amd64, qemu-user)
 	testdata/portable.sh $(or $(COMMANDS),100000)
 
 transcript: ## run the first chat on three real nodes and write docs/first-chat.md

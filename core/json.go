@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 )
 
 // toJSON encodes v on one line, map keys sorted, without HTML escapes. The
@@ -14,5 +15,14 @@ func toJSON(v any) string {
 	if err := enc.Encode(v); err != nil {
 		panic("core: encoding a domain value: " + err.Error())
 	}
-	return string(bytes.TrimSuffix(b.Bytes(), []byte("\n")))
+	text := strings.TrimSuffix(b.String(), "\n")
+	if strings.Contains(text, "\xe2\x80") || strings.Contains(text, `\ufffd`) {
+		return oneSpelling.Replace(text)
+	}
+	return text
 }
+
+// oneSpelling decides what encoding/json writes in one way up to Go 1.26 and in another since: separators of lines in
+// a RawMessage, and bytes that are no UTF-8. The text is stored, and members may be built with either. The first pair
+// keeps an escaped backslash from beginning the second.
+var oneSpelling = strings.NewReplacer(`\\`, `\\`, `\ufffd`, "\ufffd", "\u2028", `\u2028`, "\u2029", `\u2029`)

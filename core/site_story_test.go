@@ -37,6 +37,17 @@ func TestNewSiteHasItsCampaign(t *testing.T) {
 	w.expect(core.EventSiteUpdated)
 }
 
+// Members may be built with different versions of Go, and must store the same bytes.
+func TestADocumentIsStoredInOneSpelling(t *testing.T) {
+	w := newWorld(t)
+	const when = `"when":{"field":"var.vip","op":"is","value":"yes"}}`
+	w.ok(core.SiteSet{Site: "shop", Kind: "segments", ID: "vip", Document: []byte("{\"name\":\"\u2028 \u2029 ’" + ` \ufffd \\ufffd",` + when)}.Args())
+	doc, _, err := core.GetConfig(w.View(), "shop", "segments", "vip")
+	if want := `{"id":"vip","name":"\u2028 \u2029 ’ ` + "\ufffd" + ` \\ufffd","rev":2,` + when; err != nil || string(doc.Document) != want {
+		t.Errorf("stored is %q (%v), want %q", doc.Document, err, want)
+	}
+}
+
 func TestConfigObjectsHaveRevisions(t *testing.T) {
 	w := newWorld(t)
 	w.happened()

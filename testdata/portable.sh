@@ -1,27 +1,38 @@
 #!/usr/bin/env bash
-# The nodes of a group need not have the same processor, but must come to the same state. Go leaves some arithmetic to the
-# processor: a float that does not fit its integer, a product that is not rounded before a sum. So the state machine's
-# commands are carried out here and on an emulated arm64, and compared. Usage: portable.sh COMMANDS
+# The nodes of a group need not have the same processor, nor be built with the same Go, but must come to the same state.
+# So the state machine's commands are carried out here, on an emulated arm64 and with the next version of Go, which the go
+# command fetches, and compared. Usage: portable.sh COMMANDS
 set -euo pipefail
 cd "$(dirname "$0")/.."
-out=$(mktemp -d)
+commands=$1 out=$(mktemp -d)
 trap 'rm -r "$out"' EXIT
+next=go1.27.3
 
-arm() { GOARCH=arm64 go test -exec qemu-aarch64 "$@"; }
+here() { go test -count=1 "$@"; }
+arm64() { GOARCH=arm64 here -exec qemu-aarch64 "$@"; }
+next() { GOTOOLCHAIN=$next here "$@"; }
+
+# hostile leaves in a file of that name what has come of each command.
 hostile() {
   PARLOR_TRANSCRIPT=$out/$1 PARLOR_DIFFERENTIAL=$commands PARLOR_DIFFERENTIAL_SEED=${PARLOR_DIFFERENTIAL_SEED:-1} \
-    "${@:2}" ./storage/redis -run 'HostileClient' -count=1 -timeout 2h
+    "$1" ./storage/redis -run HostileClient -timeout 2h
 }
 
-commands=$1
-arm ./storage/redis -run 'Everywhere|Angles' -count=1
-arm ./core ./rules -run 'Scenarios|Scripts' -count=1
-hostile here go test
-hostile arm64 arm
-if ! cmp -s "$out/here" "$out/arm64"; then
-  echo "the first command that comes to something else here and on arm64:"
-  line=$(cmp "$out/here" "$out/arm64" | sed 's/.* //' || true)
-  sed -sn "${line}p" "$out/here" "$out/arm64"
-  exit 1
+compare() {
+  "$1" ./storage/redis ./core ./rules -run 'Everywhere|Angles|Scenarios|OneSpelling|^TestScripts'
+  hostile "$1"
+  if ! cmp -s "$out/here" "$out/$1"; then
+    echo "the first command that comes to something else here and with $1:"
+    sed -sn "$(cmp "$out/here" "$out/$1" | sed 's/.* //')p" "$out/here" "$out/$1"
+    exit 1
+  fi
+  echo "$1: $(wc -l <"$out/here") commands have come to the same"
+}
+
+hostile here
+compare arm64
+if GOTOOLCHAIN=$next go version; then
+  compare next
+else
+  echo "$next cannot be had: nothing is compared with it"
 fi
-echo "$(wc -l <"$out/here") commands have come to the same"

@@ -49,9 +49,8 @@ func (h hostile) do(args ...string) command.Reply {
 		}
 	}
 	reply := h.ours.do(args...)
-	if h.told != nil {
-		shown := show(reply)
-		fmt.Fprintf(h.told, "%.40q %.80q, sum %x, state %s\n", args, shown, crc32.ChecksumIEEE([]byte(shown)), h.state.Hash)
+	if h.told != nil { // in ASCII: what else is printable depends on the version of Go
+		fmt.Fprintf(h.told, "%+.40q: %+.80q, sum of the reply %x, state %s\n", args, reply.Str, crc32.ChecksumIEEE(fmt.Appendf(nil, "%x", reply)), h.state.Hash)
 	}
 	return reply
 }

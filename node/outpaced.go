@@ -39,6 +39,7 @@ type look struct {
 	majority int                     // of all voters
 	others   map[string]*memberState // that answer and are not in quarantine
 	drained  map[string]bool
+	sending  bool // his table to a member: the next leader would begin again, and be slowed down in turn
 	// distances asks one of them; nil if he does not answer.
 	distances func(id string) map[string]time.Duration
 }
@@ -108,7 +109,7 @@ func (k *paceKeeper) add(l *look) successor {
 		return successor{}
 	}
 	s, passed := successor{own: l.entries.each(before.entries)}, l.at.Sub(before.at)
-	if s.own >= slowPace {
+	if s.own >= slowPace && !l.sending {
 		s.id, s.there = l.fastest(before, s.own/outpacedBy)
 	}
 	if s.id == "" {
@@ -136,7 +137,12 @@ func (n *Node) lookAtSelf(ctx context.Context) *look {
 func (n *Node) giveWayIfOutpaced(ctx context.Context, l *look, peers map[string]peerFigure) {
 	for _, s := range n.servers() {
 		id := string(s.ID)
-		if st := peers[id].state; s.Suffrage == raft.Voter && st != nil && st.Quarantine == "" {
+		st := peers[id].state
+		if st == nil {
+			continue
+		}
+		l.sending = l.sending || st.Arriving != nil
+		if s.Suffrage == raft.Voter && st.Quarantine == "" {
 			l.others[id], l.drained[id] = st, n.isMarked(drainingKey, id)
 		}
 	}

@@ -119,6 +119,7 @@ func TestWhoOutpacesALeader(t *testing.T) {
 		"two of five are":                 {own: 50 * ms, paces: times{"b": ms, "c": ms, "d": 50 * ms, "e": ms}, roundTrip: times{"e": 30 * ms}},
 		"he is being removed":             {own: 50 * ms, paces: times{"b": ms}, absent: -1, want: "b"},
 		"one is drained":                  {own: 50 * ms, paces: times{"b": 2 * ms, "c": 4 * ms}, roundTrip: times{"b": ms}, change: func(l *look) { l.drained["c"] = true }, want: "b"},
+		"a new member is sent the table":  {own: 50 * ms, paces: times{"b": ms, "c": ms}, change: func(l *look) { l.sending = true }},
 		"one is behind":                   {own: 50 * ms, paces: times{"b": ms, "c": ms}, change: func(l *look) { l.others["c"].Applied -= 64 }},
 		"one starts again and again":      {own: 50 * ms, paces: times{"b": ms, "c": ms}, change: func(l *look) { l.others["c"].Boot++ }},
 		"one runs an older program":       {own: 50 * ms, paces: times{"b": ms, "c": ms}, change: func(l *look) { l.others["c"].Appends = effort{} }},

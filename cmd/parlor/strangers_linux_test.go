@@ -200,13 +200,7 @@ func TestStrangers(t *testing.T) {
 			if memory.most()+sockets.Load() > 1<<30 {
 				t.Error("the leader took more than 1 GB of memory")
 			}
-			gaveWay := uint64(gauges(t.Context(), leader)["parlor_leader_outpaced_total"])
-			if gaveWay > 0 {
-				t.Log("the crowd made the leader so slow that it handed over")
-			}
-			if termOf(t, leader) != term+gaveWay {
-				t.Error("the leader has lost its office")
-			}
+			mustNotBeDeposed(t, leader, term)
 			eventually(t, "a page view after the crowd has gone", func() bool { return crowd.becomeVisitor(t.Context(), leader.http) != "" })
 		})
 	}

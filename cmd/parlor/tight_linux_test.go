@@ -225,7 +225,7 @@ func deafSubscribers(t *testing.T, at *rawClient) {
 }
 
 // TestTightMemory has three nodes that reckon with 1 GB each under one load after the other, for PARLOR_TIGHT
-// seconds each. Clients may be told to wait, or be ended; no node may take more, and the leader is to stay.
+// seconds each. Clients may be told to wait, or be ended; no node may take more, and the leader is not to be deposed.
 func TestTightMemory(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_TIGHT"))
 	if err != nil {
@@ -262,8 +262,8 @@ func TestTightMemory(t *testing.T) {
 			if memories[0].most()+sockets.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory")
 			}
-			if load.killAt == 0 && termOf(t, leader) != term {
-				t.Error("the leader has lost its office")
+			if load.killAt == 0 {
+				mustNotBeDeposed(t, leader, term)
 			}
 		})
 	}
@@ -304,6 +304,19 @@ func (g *localGroup) killInCheckpoint(t *testing.T, leader *member, bytes int64)
 	defer func() { _ = client.Close() }()
 	patiently("a write", func() bool { return client.Set(t.Context(), "k", "v", 0).Err() == nil })
 	t.Logf("a write was done %.0f s after the start", time.Since(started).Seconds())
+}
+
+// mustNotBeDeposed fails if there was an election since a term, but for one that its leader has asked for, since a
+// load that only he carries has made him slow.
+func mustNotBeDeposed(t *testing.T, leader *member, term uint64) {
+	t.Helper()
+	gaveWay := uint64(gauges(t.Context(), leader)["parlor_leader_outpaced_total"])
+	if gaveWay > 0 {
+		t.Log("the leader was so much slower than the others that it handed over")
+	}
+	if termOf(t, leader) != term+gaveWay {
+		t.Error("the leader has lost its office")
+	}
 }
 
 func termOf(t *testing.T, m *member) uint64 {

@@ -260,6 +260,7 @@ func TestStreamsGoWhileClientsWait(t *testing.T) {
 // A client that goes takes nothing with it, whatever it has sent behind the command
 // that waits.
 func TestAClientGoesBehindALongPipeline(t *testing.T) {
+	needEventLoop(t)
 	srv := startServer(t, Config{}, newFakeStore())
 	c := dial(t, srv.Addr())
 	c.write(frame("BLPOP", "jobs", "0") + strings.Repeat(frame("PING"), maxReadBuffer/10))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -188,5 +189,12 @@ func awaitRest(t *testing.T, srv *Server) {
 		for c.serving.Load() || c.guard.socket != nil && !c.guard.socket.Resting() {
 			time.Sleep(time.Millisecond)
 		}
+	}
+}
+
+// needEventLoop skips a test of what only the event loop does.
+func needEventLoop(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("this system has no event loop")
 	}
 }

@@ -100,6 +100,7 @@ func (c *corkedConn) Read(b []byte) (int, error) {
 
 // A library that shares one connection among many callers makes a record of each command.
 func TestCommandsInRecordsOfTheirOwnWaitForTheDiskTogether(t *testing.T) {
+	needEventLoop(t)
 	t.Parallel()
 	store := newFakeStore()
 	srv := startServer(t, withTLS(Config{}), store)
@@ -125,6 +126,7 @@ func TestCommandsInRecordsOfTheirOwnWaitForTheDiskTogether(t *testing.T) {
 
 // What TLS keeps of a long record counts for maxmemory-clients.
 func TestTheBuffersOfTLSAreMemoryOfAClient(t *testing.T) {
+	needEventLoop(t)
 	t.Parallel()
 	srv := startServer(t, withTLS(Config{}), newFakeStore())
 	c := dial(t, srv.Addr()).overTLS()

@@ -49,6 +49,9 @@ func fillQueue(tb testing.TB, db *DB, n int) {
 // What is taken from either end of a queue, by whoever looks there, is passed
 // once and then known, and a row that is put there is found.
 func TestAQueueRemembersWhereItBegins(t *testing.T) {
+	if systemPager() == nil {
+		t.Skip("no table is cold here, so rows that came since the checkpoint go without a tombstone")
+	}
 	const rows = 1000
 	db := tempDB(t, Options{})
 	fillQueue(t, db, rows)

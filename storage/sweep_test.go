@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -65,6 +66,9 @@ func TestATableIsCheckedAsItLiesOnTheDisk(t *testing.T) {
 
 // A disk may write a page to the wrong place, or not at all. All its sums are right then.
 func TestAPageOutOfPlaceIsFoundHoweverTheFileIsSwept(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("free pages of a stream are not zeros here, and would be taken for pages in use")
+	}
 	t.Parallel()
 	want, good := usedTable(t, 200, 600)
 	size := boltPage

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -17,8 +18,8 @@ import (
 // works as root. What would leave files that the node cannot use is refused and
 // says how to do it; the rest works, and the node starts whatever he tried.
 func TestRootBesideTheService(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can be several users")
+	if os.Geteuid() != 0 || runtime.GOOS != "linux" {
+		t.Skip("only root can be several users, and only on Linux within one process")
 	}
 	g := layOutGroup(t, 1, nil)
 	g.seed = "" // nobody but root could read it

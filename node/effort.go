@@ -42,6 +42,13 @@ func (s *stopwatch) end() {
 	}
 }
 
+// begun is how many things were, and whether any is still under way.
+func (s *stopwatch) begun() (count uint64, underWay bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sum.Count, s.underWay > 0
+}
+
 // soFar includes what is under way.
 func (s *stopwatch) soFar() effort {
 	s.mu.Lock()

@@ -132,7 +132,7 @@ func (n *Node) state() memberState {
 		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(),
 		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(),
-		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.busy.soFar(), Entries: n.applying.soFar(),
+		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.appends.soFar(), Entries: n.applying.soFar(),
 		LastContact: n.lastContact(), Disk: n.opt.disk(n.opt.Dir), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
 	}
 }

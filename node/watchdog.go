@@ -17,13 +17,12 @@ import (
 // and the group would stand still. So a hanging append ends the process.
 type watchedLog struct {
 	raft.LogStore
-	appends  atomic.Uint64 // odd: one is under way
 	bytes    atomic.Uint64 // of the entries of late: both are halved when they are too many
 	entries  atomic.Uint64
 	ahead    func([]*raft.Log) // is told of entries before they are stored; nil: nobody
 	observed func(seconds float64)
 	recent   recentTimes
-	busy     stopwatch
+	appends  stopwatch
 
 	grown chan struct{} // capacity 1: step bytes have come since it was taken
 	step  uint64        // 0: nobody is told
@@ -69,11 +68,9 @@ func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 		l.ahead(logs)
 	}
 	started := time.Now()
-	l.busy.begin(1)
-	l.appends.Add(1)
+	l.appends.begin(1)
 	err := l.LogStore.StoreLogs(logs)
-	l.appends.Add(1)
-	l.busy.end()
+	l.appends.end()
 	took := time.Since(started).Seconds()
 	l.observed(took)
 	l.recent.add(took)
@@ -127,8 +124,8 @@ func (l *watchedLog) guard(ctx context.Context, limit time.Duration, fatal func(
 		case <-ctx.Done():
 			return
 		}
-		now := l.appends.Load()
-		if now%2 == 0 || now != last {
+		now, underWay := l.appends.begun()
+		if !underWay || now != last {
 			last, same = now, 0
 			continue
 		}

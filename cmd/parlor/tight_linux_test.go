@@ -38,7 +38,8 @@ type tightLoad struct {
 	// killAt is the bytes of a checkpoint in the middle of which all nodes are killed, to come back; 0: none is.
 	killAt int64
 	// inTable: what was written before is in the tables when the load begins, and what that writes when it is judged.
-	inTable bool
+	inTable    bool
+	leadersOwn bool // only he has the work of it, so he may hand over
 }
 
 func tightLoads() []tightLoad {
@@ -121,7 +122,7 @@ func tightLoads() []tightLoad {
 		{name: "searches in a pipeline", clients: 1, pipeline: 500, before: elements("RPUSH", 500), command: search},
 		{name: "searches in a transaction", clients: 1, pipeline: 60_003, before: elements("RPUSH", 500), command: anew(60_000, search)},
 		{name: "searches in the same transaction again and again", clients: 1, pipeline: 102, before: elements("RPUSH", 500), command: transaction(100, search)},
-		{name: "transactions that sort more than there is memory", clients: 1, pipeline: 4, inTable: true, before: func(t *testing.T, c *rawClient) {
+		{name: "transactions that sort more than there is memory", leadersOwn: true, clients: 1, pipeline: 4, inTable: true, before: func(t *testing.T, c *rawClient) {
 			for range 1200 {
 				c.send("RPUSH", "source", mb)
 				c.flush(t, 1)
@@ -225,7 +226,7 @@ func deafSubscribers(t *testing.T, at *rawClient) {
 }
 
 // TestTightMemory has three nodes that reckon with 1 GB each under one load after the other, for PARLOR_TIGHT
-// seconds each. Clients may be told to wait, or be ended; no node may take more, and the leader is not to be deposed.
+// seconds each. Clients may be told to wait, or be ended; no node may take more, and the leader is to stay.
 func TestTightMemory(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_TIGHT"))
 	if err != nil {
@@ -262,8 +263,10 @@ func TestTightMemory(t *testing.T) {
 			if memories[0].most()+sockets.Load() > 1<<30 || slices.ContainsFunc(memories, func(w *memoryWatch) bool { return w.most() > 1<<30 }) {
 				t.Error("a node took more than 1 GB of memory")
 			}
-			if load.killAt == 0 {
+			if load.leadersOwn {
 				mustNotBeDeposed(t, leader, term)
+			} else if load.killAt == 0 && termOf(t, leader) != term {
+				t.Error("the leader has lost its office")
 			}
 		})
 	}

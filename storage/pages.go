@@ -158,6 +158,9 @@ func elements(b []byte) (out []element, leaf bool, err error) {
 	if pageHeader+count*elementSize > len(b) || count == 0 && !leaf {
 		return nil, leaf, fmt.Errorf("%d elements cannot be in it", count)
 	}
+	if first := b[pageHeader:min(len(b), pageHeader+elementSize)]; count == 0 && len(bytes.Trim(first, "\x00")) > 0 {
+		return nil, leaf, errors.New("it says that it is empty, and is not") // any other wrong count puts the first key elsewhere
+	}
 	next := uint64(pageHeader + count*elementSize) // bbolt leaves no gaps
 	for i := range count {
 		at := pageHeader + i*elementSize

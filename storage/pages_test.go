@@ -9,6 +9,33 @@ import (
 	"testing"
 )
 
+// The number of rows in a page is in no sum. Whatever has become of it, that is noticed.
+func TestAPageThatSpeaksOfOtherRowsThanItHas(t *testing.T) {
+	t.Parallel()
+	file := sendAll(t, source(t, "g"))
+	file = file[:len(file)-int(trailerSize)]
+	read := func() (rows int, damaged bool) {
+		r := &fileReader{file: bytes.NewReader(file), most: sweep{sweepPages, sweepBytes}}
+		r.found = func(error) bool { damaged = true; return false }
+		r.row = func(_, _ []byte) bool { rows++; return true }
+		err := r.all(int64(len(file)), boltPage)
+		return rows, damaged || err != nil
+	}
+	all, damaged := read()
+	if all == 0 || damaged {
+		t.Fatalf("the file has %d rows; damaged: %v", all, damaged)
+	}
+	for at := 10; at < len(file); at += boltPage {
+		count := file[at]
+		for _, file[at] = range []byte{0, 1, count - 1, count + 1} {
+			if rows, damaged := read(); !damaged && rows != all {
+				t.Errorf("page %d says %d instead of %d: nothing is found, and %d rows of %d", at/boltPage, file[at], count, rows, all)
+			}
+		}
+		file[at] = count
+	}
+}
+
 // A disk turns bits over, of a stopped node or of one that sends its table. Whatever they
 // were, who reads the file comes to an end, and either says so or has missed nothing.
 func TestAnyBitOfATableMayTurnOver(t *testing.T) {

@@ -15,7 +15,7 @@ next() { GOTOOLCHAIN=$next here "$@"; }
 # hostile leaves in a file of that name what has come of each command.
 hostile() {
   PARLOR_TRANSCRIPT=$out/$1 PARLOR_DIFFERENTIAL=$commands PARLOR_DIFFERENTIAL_SEED=${PARLOR_DIFFERENTIAL_SEED:-1} \
-    "$1" ./storage/redis -run HostileClient -timeout 2h
+    "$1" -p 1 ./storage/redis ./core -run HostileClient -timeout 2h
 }
 
 compare() {

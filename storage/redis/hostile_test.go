@@ -5,7 +5,6 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -25,12 +24,12 @@ type hostile struct {
 	*redistest.Maker
 	t       *testing.T
 	lengths map[string]int // that some names are brought to
-	told    io.Writer      // gets a line for each command; nil: nobody
+	told    io.Writer      // gets a line for each command
 }
 
 func newHostile(t *testing.T, seed uint64) hostile {
 	o := newOurs()
-	h := hostile{o, &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: o.state.Now / 1000}, t, map[string]int{}, nil}
+	h := hostile{o, &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: o.state.Now / 1000}, t, map[string]int{}, io.Discard}
 	if seed%4 == 0 {
 		for _, name := range []string{"string0", "hash0", "set0", "zset0", "list0", "stream0", "far0", "group0", "consumer0"} {
 			h.lengths[name] = keyspace.MaxKey
@@ -49,7 +48,7 @@ func (h hostile) do(args ...string) command.Reply {
 		}
 	}
 	reply := h.ours.do(args...)
-	if h.told != nil { // in ASCII: what else is printable depends on the version of Go
+	if h.told != io.Discard { // in ASCII: what else is printable depends on the version of Go
 		fmt.Fprintf(h.told, "%+.40q: %+.80q, sum of the reply %x, state %s\n", args, reply.Str, crc32.ChecksumIEEE(fmt.Appendf(nil, "%x", reply)), h.state.Hash)
 	}
 	return reply
@@ -103,15 +102,7 @@ func (h hostile) check() {
 func TestAHostileClientBreaksNothing(t *testing.T) {
 	t.Parallel()
 	total, seed := redistest.Game(t, 20_000)
-	var told io.Writer
-	if path := os.Getenv("PARLOR_TRANSCRIPT"); path != "" {
-		f, err := os.Create(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		told = f
-	}
+	told := redistest.Transcript(t)
 	for ; total > 0; seed++ {
 		h := newHostile(t, seed)
 		h.told = told

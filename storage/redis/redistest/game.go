@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"io"
 	"os"
 	"strconv"
 	"testing"
@@ -30,6 +31,22 @@ func Seed(t testing.TB) uint64 {
 	}
 	t.Logf("PARLOR_DIFFERENTIAL_SEED=%d", seed)
 	return seed
+}
+
+// Transcript is where a test tells what comes of each command: the end of the file that
+// PARLOR_TRANSCRIPT names, or io.Discard.
+func Transcript(t testing.TB) io.Writer {
+	t.Helper()
+	path := os.Getenv("PARLOR_TRANSCRIPT")
+	if path == "" {
+		return io.Discard
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	return f
 }
 
 func number(t testing.TB, name string) (n uint64, given bool) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -38,6 +37,8 @@ const (
 	// payload is for how many ms they have been (u64, big-endian).
 	missedTopic = "missed:"
 )
+
+var errBroadcastCut = fault.New(fault.Invalid, "a broadcast is cut off")
 
 // note is one broadcast on its way. The payload is shared by all members'
 // queues.
@@ -79,6 +80,7 @@ type broadcasts struct {
 	next     int
 	handlers map[string]map[int]func(payloads [][]byte)
 	to       map[string]*outgoing // by node id
+	via      map[string]string    // detours
 	from     map[string]*incoming
 	sent     uint64 // batches
 }
@@ -89,6 +91,7 @@ func newBroadcasts() *broadcasts {
 		stream:   rand.Uint64(),
 		handlers: map[string]map[int]func([][]byte){},
 		to:       map[string]*outgoing{},
+		via:      map[string]string{},
 		from:     map[string]*incoming{},
 	}
 }
@@ -169,10 +172,7 @@ func (n *Node) sendBroadcasts(id string) {
 		if body == nil {
 			return
 		}
-		err := n.sendBroadcast(id, body)
-		if err != nil && !errors.Is(err, context.DeadlineExceeded) { // its connection broke: if the batch was heard, it is not heard again
-			err = n.sendBroadcast(id, body)
-		}
+		err := n.deliverBatch(id, body)
 		if err == nil {
 			n.broadcasts.arrived(id, asked)
 			continue
@@ -190,14 +190,15 @@ func (n *Node) sendBroadcasts(id string) {
 	}
 }
 
-func (n *Node) sendBroadcast(id string, body []byte) error {
-	ctx, cancel := context.WithTimeout(n.ctx, broadcastPatience)
+// sendBatch makes one call that carries a batch.
+func (n *Node) sendBatch(ctx context.Context, id, method string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, broadcastPatience)
 	defer cancel()
 	addr := n.calls.book.Find(id)
 	if addr == "" {
 		return fault.New(fault.Unreachable, "the address of member "+id+" is not known")
 	}
-	_, err := n.calls.ask(ctx, id, addr, callBroadcast, body)
+	_, err := n.calls.ask(ctx, id, addr, method, body)
 	return err
 }
 
@@ -321,7 +322,7 @@ func (n *Node) OnMissed(topic string, fn func()) (cancel func()) {
 // one, because its sender gave it up, is not heard.
 func (n *Node) answerBroadcast(_ context.Context, peer string, body []byte) (any, error) {
 	if len(body) < batchHead {
-		return nil, fault.New(fault.Invalid, "a broadcast is cut off")
+		return nil, errBroadcastCut
 	}
 	stream, number := binary.BigEndian.Uint64(body), binary.BigEndian.Uint64(body[8:])
 	in := n.broadcasts.incoming(peer)
@@ -342,7 +343,7 @@ func (n *Node) answerBroadcast(_ context.Context, peer string, body []byte) (any
 		name, left, whole := cutPart(rest)
 		payload, left, wholeToo := cutPart(left)
 		if !whole || !wholeToo {
-			return nil, fault.New(fault.Invalid, "a broadcast is cut off")
+			return nil, errBroadcastCut
 		}
 		if !bytes.Equal(name, topic) {
 			hear()

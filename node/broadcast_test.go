@@ -167,9 +167,13 @@ func TestAMemberKnowsThatItHasMissedBroadcasts(t *testing.T) {
 	listen(g.members[1])
 	hear("before")
 	address := tells.book.Find(other)
-	tells.book.Announce(other, freeAddress(t))
+	findAt := func(address string) {
+		tells.book.Announce(other, address)
+		g.members[2].book.Announce(other, address)
+	}
+	findAt(freeAddress(t))
 	lose("meanwhile")
-	tells.book.Announce(other, address)
+	findAt(address)
 	g.wait("word of it", func() bool { return missed.Load() == 1 })
 	hear("after")
 

@@ -44,6 +44,7 @@ const (
 	callState     = "state"
 	callOperate   = "operate"
 	callBroadcast = "broadcast"
+	callRelay     = "relay"
 	callCert      = "cert"
 	callRenew     = "cert-renew"
 	callRotate    = "ca-rotate"

@@ -316,6 +316,7 @@ func (n *Node) openPort(ln net.Listener) {
 		callState:     n.answerState,
 		callOperate:   n.answerOperate,
 		callBroadcast: n.answerBroadcast,
+		callRelay:     n.answerRelay,
 		callCert:      n.answerCert,
 		callRenew:     n.answerRenew,
 		callRotate:    n.answerRotate,

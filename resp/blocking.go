@@ -182,8 +182,8 @@ type blockedCall struct {
 // somebody leads, and the client is still there: an element that is removed later, when
 // nobody waits for it any more, would be lost.
 //
-// Who waits goes on while the group has no leader. Who has not been told once whether there
-// is anything gets an error after the time that any command has.
+// Who waits goes on while the group has no leader, until this node is stale. Who has not been
+// told once whether there is anything gets an error after the time that any command has.
 func (s *session) await(b blockedCall) command.Reply {
 	b.s = s
 	began := time.Now()
@@ -229,6 +229,9 @@ func (s *session) await(b blockedCall) command.Reply {
 		}
 		select {
 		case <-b.w.woken:
+			if reply := b.inVain(); !reply.IsNull() {
+				return reply
+			}
 			if b.asked == nil {
 				b.ask()
 			}
@@ -253,7 +256,7 @@ func (s *session) await(b blockedCall) command.Reply {
 				timeout = time.After(left)
 				continue
 			}
-			return command.NullArray()
+			return b.inVain()
 		case withError := <-unblock:
 			if withError {
 				return command.Fail(errUnblocked)

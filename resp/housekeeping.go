@@ -58,7 +58,7 @@ func (s *Server) keepHouse() {
 		case <-s.backlog.over:
 		case now := <-tick.C:
 			s.rates.sample(now, &s.stats)
-			s.tracking.watchGroup(s.store.Leader() != "" && !s.store.Stale())
+			s.watchGroup(now)
 			s.endIdle()
 			s.endSlow(now)
 			s.shrink()

@@ -48,6 +48,7 @@ type Server struct {
 	monitors   monitors
 	implied    *aclUser // default, where nobody has defined it
 	started    time.Time
+	sentAway   time.Time // when subscribers last were, as the node was stale; the housekeeper's
 
 	loopback bool // only this machine can reach the listener
 	listener net.Listener

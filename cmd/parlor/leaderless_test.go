@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -93,7 +94,8 @@ func TestWorkersWithoutAMajority(t *testing.T) {
 
 // A node that hears nothing of the others cannot know whether they go on without it. A visitor
 // who waits there for an answer is told to go elsewhere, and may come back when they are there again.
-func TestAVisitorIsNotLeftWaitingAtANodeThatIsAlone(t *testing.T) {
+// A worker and a subscriber are told as well.
+func TestNobodyIsLeftWaitingAtANodeThatIsAlone(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3, demoSite())
 	left, others := g.members[0], g.members[1:]
@@ -109,6 +111,19 @@ func TestAVisitorIsNotLeftWaitingAtANodeThatIsAlone(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- ann.follow(ctx, left.http, "/v1/visitor/socket") }()
 	eventually(t, "she listens", func() bool { return gauges(ctx, left)["parlor_http_sockets"] == 1 })
+	client := redis.NewClient(&redis.Options{Addr: left.resp, MaxRetries: -1, ReadTimeout: time.Minute, ContextTimeoutEnabled: true})
+	defer func() { _ = client.Close() }()
+	subscriber := client.Subscribe(ctx, "news")
+	defer func() { _ = subscriber.Close() }()
+	if _, err := subscriber.Receive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	worker := make(chan error, 1)
+	go func() { worker <- client.BLPop(ctx, 0, "jobs").Err() }()
+	eventually(t, "the worker waits", func() bool { return strings.Contains(client.Info(ctx, "clients").Val(), "blocked_clients:1\r\n") })
+	if err := client.Set(ctx, "k", "v", 0).Err(); err != nil { // and has been told by then that there is nothing yet
+		t.Fatal(err)
+	}
 
 	for _, m := range others {
 		if err := m.kill(); err != nil {
@@ -122,7 +137,16 @@ func TestAVisitorIsNotLeftWaitingAtANodeThatIsAlone(t *testing.T) {
 	if p := (*problem)(nil); !errors.As(poll(), &p) || p.Status != 503 {
 		t.Errorf("a long-poll is answered %v", p)
 	}
+	if err := <-worker; !redis.IsClusterDownError(err) {
+		t.Errorf("the worker is told %v", err)
+	}
+	if _, err := subscriber.Receive(ctx); !errors.Is(err, io.EOF) {
+		t.Errorf("the subscriber hears %v", err)
+	}
 
 	g.mustStart(t, others[0])
 	eventually(t, "she is taken in again", func() bool { return poll() == nil })
+	if err := client.BLPop(ctx, time.Second, "jobs").Err(); !errors.Is(err, redis.Nil) {
+		t.Errorf("with a majority, the worker is told %v", err)
+	}
 }

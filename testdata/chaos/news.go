@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -11,8 +9,13 @@ import (
 
 // news is a channel. Some publish, others listen, each at one node as long as his
 // connection lasts. Messages may be lost; but who has missed one is disconnected before
-// he hears a later one of the same publisher. In the end everybody hears everybody.
+// he hears a later one of the same publisher, and nobody stays connected for long without hearing
+// one who is with the majority. In the end everybody hears everybody.
 type news struct{ channel string }
+
+// unheard is for how long a listener may hear nothing of such a publisher: a node takes up to
+// 16 s to send him away.
+const unheard = 22 * time.Second
 
 func (n *news) name() string { return "news" }
 
@@ -20,6 +23,7 @@ func (n *news) name() string { return "news" }
 type line struct {
 	client
 	listens bool
+	reads   bool // with each message that he publishes: the connection ends where there is no majority
 	node    int
 	name    string
 	count   int // messages that were published on it
@@ -33,7 +37,7 @@ func (n *news) step(w *worker) {
 	}
 	if l.conn == nil {
 		l.node, l.name, l.count = w.rng.IntN(len(w.nodes)), w.unique(), 0
-		l.to = w.nodes[l.node]
+		l.to, l.reads = w.nodes[l.node], w.rng.IntN(2) == 0
 	}
 	o := op{Client: w.id, Node: w.nodes[l.node].name, Key: l.name, Call: now()}
 	var err error
@@ -43,7 +47,11 @@ func (n *news) step(w *worker) {
 	} else {
 		l.count++
 		o.Do, o.In = "publish", l.name+":"+strconv.Itoa(l.count)
-		_, _, err = l.call([]string{"PUBLISH", n.channel, o.In})
+		commands := [][]string{{"PUBLISH", n.channel, o.In}}
+		if l.reads {
+			o.Do, commands = "publish-read", append(commands, []string{"GET", n.channel})
+		}
+		_, _, err = l.call(commands...)
 	}
 	if o.How, o.Return = done, now(); err != nil {
 		o.How, o.Err = unknown, err.Error()
@@ -53,24 +61,27 @@ func (n *news) step(w *worker) {
 	w.hist.add(o)
 }
 
-// hear gives the messages that come within some time. If there is no connection, it
-// makes one and subscribes.
+// hear gives the messages that come within some time, and sees that the node answers: one that
+// stands still tells nothing. If there is no connection, it makes one and subscribes.
 func (l *line) hear(channel string, within time.Duration) (heard []any, err error) {
 	if l.conn == nil {
 		_, _, err := l.call([]string{"SUBSCRIBE", channel})
 		return nil, err
 	}
-	for end := time.Now().Add(within); ; {
-		_ = l.conn.SetReadDeadline(end)
-		if _, err := l.r.Peek(1); errors.Is(err, os.ErrDeadlineExceeded) {
-			return heard, nil
-		}
-		_ = l.conn.SetReadDeadline(time.Now().Add(patience))
+	time.Sleep(within)
+	_ = l.conn.SetDeadline(time.Now().Add(patience))
+	if err := l.send([]string{"PING"}); err != nil {
+		return nil, err
+	}
+	for {
 		message, err := readReply(l.r)
 		if err != nil {
 			return heard, err
 		}
 		parts := texts(message) // "message", channel, message
+		if len(parts) == 2 && parts[0] == "pong" {
+			return heard, nil
+		}
 		if len(parts) != 3 {
 			return heard, fmt.Errorf("no message: %v", message)
 		}
@@ -117,7 +128,7 @@ func (n *news) check(ops []op) (string, error) {
 	last := map[pair]int{}
 	before := map[pair]op{}
 	for _, o := range ops { // those of a connection are in its order
-		if o.Do == "publish" {
+		if o.Do != "hear" {
 			published++
 			continue
 		}
@@ -138,5 +149,44 @@ func (n *news) check(ops []op) (string, error) {
 			heard++
 		}
 	}
+	if err := nobodyIsDeaf(ops); err != nil {
+		return "", err
+	}
 	return fmt.Sprintf("%d published, %d heard, %d connections of listeners ended", published, heard, ended), nil
+}
+
+// nobodyIsDeaf checks that who stays connected hears those who publish and read meanwhile.
+func nobodyIsDeaf(ops []op) error {
+	type life struct{ first, last op }
+	publishers := map[string]life{}
+	for _, o := range ops {
+		if o.Do == "publish-read" && o.How == done {
+			p, known := publishers[o.Key]
+			if !known {
+				p.first = o
+			}
+			p.last = o
+			publishers[o.Key] = p
+		}
+	}
+	subscribed, heard := map[string]int64{}, map[[2]string]int64{}
+	for _, o := range ops {
+		if o.Do != "hear" || o.How != done {
+			continue
+		}
+		if _, known := subscribed[o.Key]; !known {
+			subscribed[o.Key] = o.Return
+		}
+		for _, message := range o.Out {
+			publisher, _, _ := strings.Cut(text(message), ":")
+			heard[[2]string{o.Key, publisher}] = o.Return
+		}
+		for name, p := range publishers {
+			since := max(subscribed[o.Key], p.first.Return, heard[[2]string{o.Key, name}])
+			if silence := time.Duration(min(o.Call, p.last.Call) - since); silence > unheard {
+				return violation([]op{p.first, o, p.last}, "a listener at %s hears nothing of %s at %s for %s, and stays connected", o.Node, name, p.first.Node, silence.Round(time.Second))
+			}
+		}
+	}
+	return nil
 }

@@ -79,6 +79,11 @@ func TestNewsIsChecked(t *testing.T) {
 	hear := func(connection string, messages ...any) op {
 		return op{Key: connection, Do: "hear", How: done, Out: messages}
 	}
+	at := func(second int, o op) op {
+		o.Call, o.Return = int64(second)*int64(time.Second), int64(second)*int64(time.Second)
+		return o
+	}
+	published := op{Key: "a.1", Do: "publish-read", How: done}
 	for _, c := range []struct {
 		name string
 		ops  []op
@@ -88,6 +93,10 @@ func TestNewsIsChecked(t *testing.T) {
 		{"missed and disconnected", []op{hear("x", "a.1:3"), hear("y", "a.1:5")}, ""},
 		{"missed without a word", []op{hear("x", "a.1:3"), hear("x", "a.1:5")}, "behind message 3 of a.1 comes 5"},
 		{"twice", []op{hear("x", "a.1:3", "a.1:3")}, "comes 3"},
+		{"deaf", []op{at(1, published), at(2, hear("x")), at(30, hear("x")), at(31, published)}, "hears nothing of a.1"},
+		{"deaf and disconnected", []op{at(1, published), at(2, hear("x")), at(16, hear("y")), at(30, hear("y")), at(31, published)}, ""},
+		{"hears now and then", []op{at(1, published), at(2, hear("x")), at(16, hear("x", "a.1:3")), at(30, hear("x")), at(31, published)}, ""},
+		{"the publisher has gone", []op{at(1, published), at(2, hear("x")), at(9, published), at(30, hear("x"))}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := (&news{}).check(c.ops)

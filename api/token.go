@@ -56,7 +56,7 @@ func verifyVisitor(key []byte, token string, now int64) (visitorClaims, error) {
 		return c, malformed
 	}
 	sum, err := base64.RawURLEncoding.Strict().DecodeString(mac)
-	if err != nil || len(sum) != sha256.Size {
+	if err != nil || len(sum) != sha256.Size || strings.ContainsAny(mac, "\r\n") { // which the decoder passes over
 		return c, malformed
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(payload)

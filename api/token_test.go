@@ -39,7 +39,7 @@ func TestTokensSayWhatTheySaid(t *testing.T) {
 func FuzzVerifyVisitor(f *testing.F) {
 	key := []byte("0123456789abcdef0123456789abcdef")
 	good := signVisitor(key, visitorClaims{Site: "shop", Visitor: "v", Expires: 1 << 50})
-	for _, seed := range []string{"", ".", "..", "v1..", good, good + ".", strings.ToUpper(good), "v1.e30." + strings.Repeat("A", 43)} {
+	for _, seed := range []string{"", ".", "..", "v1..", good, good + ".", good + "\n", strings.ToUpper(good), "v1.e30." + strings.Repeat("A", 43)} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, token string) {

@@ -33,11 +33,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.Execute()
+	cmd, err := root.ExecuteC()
 	if err == nil {
 		return exitDone
 	}
-	_, _ = fmt.Fprintln(stderr, "parlor:", err)
+	_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "parlor:", err)
 	var wrong *wrongUse
 	if errors.As(err, &wrong) {
 		return exitWrongUse

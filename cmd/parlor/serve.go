@@ -95,6 +95,10 @@ the certificate before goes on.`,
   parlor serve --config /etc/parlor/parlor.yaml`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			signal.Ignore(syscall.SIGPIPE) // a reader of the log who has gone ends no node
+			tell := func(lost int) { o.Log.Warn("lines of this log were lost: nobody took them", "lines", lost) }
+			cmd.SetOut(newOutlet(cmd.OutOrStdout(), tell))
+			cmd.SetErr(newOutlet(cmd.ErrOrStderr(), tell))
 			recent := &logRing{}
 			o.RecentLog, o.Settings = recent.Bytes, settingsOf(cmd)
 			if err := s.check(io.MultiWriter(cmd.ErrOrStderr(), recent)); err != nil {

@@ -73,6 +73,7 @@ type Node struct {
 	neighbours       neighbours
 	readers          sync.Pool // of windows that short reads have used
 	quarantined      ward
+	unlinked         atomic.Pointer[fault.Error] // unlinked.go
 	peers            peerFigures
 	applying         stopwatch               // of the state machine
 	pace             paceKeeper              // of watchingPeers
@@ -278,6 +279,7 @@ func (n *Node) start(context.Context) error {
 	n.background(func() { n.followingEntries(n.ctx, n.progress) })
 	n.background(func() { n.keepingCertificates(n.ctx) })
 	n.background(func() { n.watchingRoom(n.ctx) })
+	n.background(func() { n.watchingFiles(n.ctx) })
 	n.background(func() { n.wal.guard(n.ctx, n.opt.Timing.Watchdog, n.opt.Fatal) })
 	n.RunAsLeader(n.tick)
 	n.RunAsLeader(n.governing)

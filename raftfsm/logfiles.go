@@ -38,6 +38,8 @@ type LogFiles struct {
 	dir  string
 	size int64 // of a file
 
+	inUse sync.Map // paths of the files that are the log's; no values
+
 	mu      sync.Mutex
 	ready   bool     // there is a spare file
 	wanted  bool     // the log has asked for one
@@ -107,6 +109,7 @@ func (l *LogFiles) Close() error {
 // Delete implements types.VFS. raft-wal calls it when nobody reads the file
 // any more, and has on disk by then that it is none of the log's.
 func (l *LogFiles) Delete(dir, name string) error {
+	l.inUse.Delete(filepath.Join(dir, name))
 	used := filepath.Join(l.dir, usedPrefix+strings.TrimSuffix(name, filepath.Ext(name)))
 	if err := os.Rename(filepath.Join(dir, name), used); err != nil {
 		return err
@@ -122,8 +125,36 @@ func (l *LogFiles) Delete(dir, name string) error {
 	return nil
 }
 
+// Missing gives the path of a file of the log that somebody else has removed; "": all are there.
+func (l *LogFiles) Missing() string {
+	for key := range l.inUse.Range {
+		path := key.(string)
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			if _, still := l.inUse.Load(path); still { // else the log has let it go meanwhile
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// opened notes that a file is the log's, unless opening it has failed.
+func (l *LogFiles) opened(dir, name string, err error) {
+	if err == nil {
+		l.inUse.Store(filepath.Join(dir, name), nil)
+	}
+}
+
+// OpenReader implements types.VFS.
+func (l *LogFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
+	f, err := l.FS.OpenReader(dir, name)
+	l.opened(dir, name, err)
+	return f, err
+}
+
 // Create implements types.VFS.
-func (l *LogFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+func (l *LogFiles) Create(dir, name string, size uint64) (_ types.WritableFile, err error) {
+	defer func() { l.opened(dir, name, err) }()
 	if f, err := l.takeSpare(name, size); f != nil || err != nil {
 		return f, err
 	}
@@ -167,6 +198,7 @@ func (l *LogFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.opened(dir, name, nil)
 	markBegun(f.Name())
 	return &logFile{File: f, all: l, promised: true}, nil
 }

@@ -288,7 +288,7 @@ func (db *DB) open() error {
 		return err
 	}
 	WriteInPlace(db.dir)
-	path := filepath.Join(db.dir, dataName)
+	path := db.Path()
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		if err := createFile(db.dir, path, db.opt.ClusterID); err != nil {
 			return err
@@ -466,7 +466,7 @@ func (db *DB) fatal(err error) error {
 // asked for the row has no use for another.
 func (db *DB) damaged(err error) {
 	err = fmt.Errorf("%w: data file %s is damaged: %w; restore a backup, or remove this member and let it join anew",
-		ErrDamaged, filepath.Join(db.dir, dataName), err)
+		ErrDamaged, db.Path(), err)
 	panic(db.fatal(err))
 }
 

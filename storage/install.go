@@ -9,7 +9,6 @@ import (
 	"hash"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 
@@ -298,7 +297,7 @@ func (db *DB) Install(in *Incoming) error {
 // swapFile puts another data file in the place of the present one and opens
 // it. The caller holds disk, and publishes the file.
 func (db *DB) swapFile(tmp string) (*file, *base, error) {
-	path := filepath.Join(db.dir, dataName)
+	path := db.Path()
 	if err := replaceFile(tmp, path); err != nil {
 		return nil, nil, err
 	}

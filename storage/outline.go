@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"path/filepath"
 	"sync"
 	"time"
 )
@@ -61,6 +62,9 @@ func (db *DB) Checkpointed() (State, Meta) {
 	defer db.outline.mu.RUnlock()
 	return db.outline.saved.state, db.outline.saved.meta
 }
+
+// Path is that of the data file.
+func (db *DB) Path() string { return filepath.Join(db.dir, dataName) }
 
 // isDataFile says whether no other file has taken the place of f.
 func (db *DB) isDataFile(f *file) bool {

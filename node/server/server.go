@@ -332,6 +332,9 @@ func (s *server) unready() error {
 	if s.member.Quarantined() != nil {
 		return errors.New("this node is in quarantine: its state differs from the group's")
 	}
+	if s.member.Unlinked() != nil {
+		return errors.New("a file of this node is gone: do not stop it before you have read its log")
+	}
 	if !s.seeded.Load() {
 		return errors.New("this node is starting")
 	}

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage/command"
+)
+
+// Somebody makes room on a disk, and takes a member's log for one that is only read by people.
+func TestAMemberWhoseLogIsRemovedEnds(t *testing.T) {
+	t.Parallel()
+	ended := make(chan error, 3)
+	g := form(t, 3, func(o *Options) { o.Fatal = func(err error) { ended <- err } })
+	i := g.follower()
+	dir := g.members[i].opt.Dir
+	g.kill(i)
+	g.restart(i, dir) // its files are of an earlier start
+	g.wait("a write there", func() bool { return incrBriefly(t, g.members[i], "n") == nil })
+	files, err := filepath.Glob(filepath.Join(dir, folder.Log, "*.wal"))
+	must(t, err)
+	must(t, os.Remove(files[0]))
+	g.wait("it to end", func() bool { return len(ended) > 0 })
+	if err := <-ended; !strings.Contains(err.Error(), files[0]+" was removed") {
+		t.Errorf("it ends with %v", err)
+	}
+}
+
+// The only member has the last copy of what is removed. It acknowledges nothing more, and can be read and backed up.
+func TestTheOnlyMemberOutlivesItsFiles(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{folder.Table + "/*.db", folder.Log + "/*.wal"} {
+		g := form(t, 1, nil)
+		m := g.members[0]
+		must(t, m.write(t.Context(), command.New("SET", "k", "kept")))
+		files, err := filepath.Glob(filepath.Join(m.opt.Dir, pattern))
+		must(t, err)
+		must(t, os.Remove(files[0]))
+		g.wait("it to notice", func() bool { return m.Unlinked() != nil })
+
+		if err := m.write(t.Context(), command.New("SET", "k", "lost")); !errors.Is(err, command.ErrNoLeader) || !strings.Contains(err.Error(), files[0]) {
+			t.Errorf("a write is answered %v", err)
+		}
+		if m.Submit([]command.Request{{Commands: []command.Args{command.New("SET", "k", "lost")}}}, 0, nil, nil) != nil {
+			t.Fatal("a write is taken in")
+		}
+		if got := get(t, m, "k"); got != "kept" {
+			t.Errorf("it has %q", got)
+		}
+		backup, err := m.startBackup(t.Context(), BackupOptions{})
+		must(t, err)
+		backup.stream.Close()
+	}
+}

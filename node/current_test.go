@@ -86,3 +86,22 @@ func TestAMemberFindsOutByItselfThatItIsStale(t *testing.T) {
 	mend()
 	g.wait("it to catch up", func() bool { return !m.Stale() })
 }
+
+// It answers who asks how it is, and gets no entries: an operator who took another member
+// down now would stop the group.
+func TestAStaleMemberStandsInForNobody(t *testing.T) {
+	t.Parallel()
+	g, m, mend := formWithDeafMember(t, slowness*time.Second)
+	leader := g.members[g.leader()]
+	g.wait("it to be stale", m.Stale)
+	if s := leader.Status(t.Context()); s.FailureTolerance != 0 {
+		t.Errorf("%d may fail, it says", s.FailureTolerance)
+	}
+	for _, other := range g.others(m) {
+		if err := leader.without(t.Context(), other.NodeID()).allow("removed", true); err == nil {
+			t.Error("the group is said to do without one of the two that work")
+		}
+	}
+	mend()
+	g.wait("one member to be dispensable", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
+}

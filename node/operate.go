@@ -213,15 +213,15 @@ func (e electorate) allow(what string, force bool) error {
 	case e.voters == 0:
 		return fault.New(fault.Quorum, "the last member with a vote cannot be "+what)
 	case e.alive < e.quorum():
-		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer, which is no majority: the group would stand still. Bring them back first, or wait for one that is sent the table (parlor status); if they are lost for good, see parlor recover", e.alive, e.voters))
+		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer, which is no majority: the group would stand still. Bring them back first, or wait for one that is behind or is sent the table (parlor status); if they are lost for good, see parlor recover", e.alive, e.voters))
 	case e.targetAlive && e.alive < e.voters && e.alive == e.quorum() && !force:
-		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer: none of them could fail any more, while this one works. Remove those that do not answer first, wait for one that is sent the table, or use --force", e.alive, e.voters))
+		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer: none of them could fail any more, while this one works. Remove those that do not answer first, wait for one that is behind or is sent the table, or use --force", e.alive, e.voters))
 	}
 	return nil
 }
 
 // answering asks members whether they live and take entries. One that is sent the table does not, for
-// minutes, and one that has no room for it until somebody makes some.
+// minutes, one that has no room for it until somebody makes some, and one that is stale may answer everybody but the leader.
 func (n *Node) answering(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -233,7 +233,7 @@ func (n *Node) answering(ctx context.Context, ids []raft.ServerID) map[raft.Serv
 	for _, id := range ids {
 		go func() {
 			st := n.stateOf(ctx, string(id))
-			answers <- answer{id, st != nil && st.Arriving == nil && st.Refused == ""}
+			answers <- answer{id, st != nil && st.Arriving == nil && st.Refused == "" && !st.Stale}
 		}()
 	}
 	alive := map[raft.ServerID]bool{}

@@ -84,6 +84,8 @@ type Member struct {
 	Arriving *Arrival `json:"snapshot_arriving,omitempty"`
 	// LongEntry is what holds up its reads and writes; nil: none does.
 	LongEntry *LongEntry `json:"long_entry,omitempty"`
+	// Stale says that it has not been able to catch up with the leader of late: it is cut off from him, or far behind.
+	Stale bool `json:"stale,omitempty"`
 
 	levels command.LevelRange // that its program supports
 }
@@ -107,6 +109,7 @@ type memberState struct {
 	Refused     string      `json:"snapshot_refused,omitempty"`
 	Arriving    *Arrival    `json:"snapshot_arriving,omitempty"`
 	LongEntry   *LongEntry  `json:"long_entry,omitempty"`
+	Stale       bool        `json:"stale,omitempty"`
 	Wall        int64       `json:"wall,omitempty"` // its machine's clock, ms since 1970
 	// Version and Levels are of the program that it runs.
 	Version string             `json:"version,omitempty"`
@@ -131,7 +134,7 @@ func (n *Node) state() memberState {
 	return memberState{
 		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(),
-		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(),
+		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(), Stale: n.stale.Load(),
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.appends.soFar(), Entries: n.applying.soFar(),
 		LastContact: n.lastContact(), Disk: n.opt.disk(n.opt.Dir), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
 	}
@@ -187,7 +190,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	n.compareMembers(ctx, s.Members)
 	reachable := 0
 	for _, m := range s.Members {
-		if m.Voter && m.Reachable && m.Refused == "" && m.Arriving == nil {
+		if m.Voter && m.Reachable && m.Refused == "" && m.Arriving == nil && !m.Stale {
 			reachable++
 		}
 	}
@@ -223,7 +226,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 			if st := n.stateOf(ctx, m.ID); st != nil {
 				m.Reachable, m.Applied, m.StateHash, m.Quarantine = true, st.Applied, st.StateHash, st.Quarantine
 				m.Version, m.levels = cmp.Or(st.Version, m.Version), st.Levels
-				m.Term, m.Last, m.Commit = st.Term, st.LastIndex, st.Commit
+				m.Term, m.Last, m.Commit, m.Stale = st.Term, st.LastIndex, st.Commit, st.Stale
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
 				m.TableBytes, m.Refused, m.Arriving, m.LongEntry = st.TableBytes, st.Refused, st.Arriving, st.LongEntry
 			}

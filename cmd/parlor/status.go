@@ -137,6 +137,9 @@ func printTroubles(out io.Writer, s node.Status) {
 		if m.LongEntry != nil {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s %s\n  its reads and writes wait; a restart would only begin that entry again\n", m.ID, m.Name, m.LongEntry)
 		}
+		if m.Stale && s.Leader != "" && m.Refused == "" && m.Arriving == nil && m.LongEntry == nil {
+			_, _ = fmt.Fprintf(out, "\n%.8s %s is cut off from the leader or far behind him (CONTACT, LAG); until it has caught up it cannot stand in for another node\n", m.ID, m.Name)
+		}
 		if m.Quarantine != "" {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is in quarantine and serves nobody: run parlor cluster reseed on it\n  %s\n", m.ID, m.Name, m.Quarantine)
 		}

@@ -328,6 +328,7 @@ func (n *Node) openPort(ln net.Listener) {
 		callRoom:      n.answerRoom,
 		callGone:      n.answerGone,
 		callDistances: n.answerDistances,
+		callUnreached: n.answerUnreached,
 		callRead:      n.answerRead,
 	}}
 	n.port = link.NewPort(ln, n.guard.Server(), n.guard.Still, n.log)

@@ -195,11 +195,13 @@ func (n *Node) without(ctx context.Context, id string) electorate {
 	e.voters = len(others)
 	answers := n.answering(ctx, append(others, raft.ServerID(id)))
 	e.targetAlive = answers[raft.ServerID(id)]
+	var alive []*Member
 	for _, o := range others {
 		if answers[o] {
-			e.alive++
+			alive = append(alive, &Member{ID: string(o)})
 		}
 	}
+	e.alive = n.reachEachOther(ctx, alive)
 	return e
 }
 
@@ -213,9 +215,9 @@ func (e electorate) allow(what string, force bool) error {
 	case e.voters == 0:
 		return fault.New(fault.Quorum, "the last member with a vote cannot be "+what)
 	case e.alive < e.quorum():
-		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer, which is no majority: the group would stand still. Bring them back first, or wait for one that is behind or is sent the table (parlor status); if they are lost for good, see parlor recover", e.alive, e.voters))
+		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer and reach each other, which is no majority: the group would stand still. Bring them back first, or wait for one that is behind or is sent the table (parlor status); if they are lost for good, see parlor recover", e.alive, e.voters))
 	case e.targetAlive && e.alive < e.voters && e.alive == e.quorum() && !force:
-		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer: none of them could fail any more, while this one works. Remove those that do not answer first, wait for one that is behind or is sent the table, or use --force", e.alive, e.voters))
+		return fault.New(fault.Quorum, fmt.Sprintf("%d of the %d other members with a vote answer and reach each other: none of them could fail any more, while this one works. Remove those that do not answer first, wait for one that is behind or is sent the table, or use --force", e.alive, e.voters))
 	}
 	return nil
 }

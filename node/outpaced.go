@@ -172,25 +172,35 @@ func (n *Node) distancesOf(ctx context.Context, id string) (roundTrips map[strin
 
 // answerDistances leaves out who asks, and who does not answer.
 func (n *Node) answerDistances(ctx context.Context, peer string, _ []byte) (any, error) {
+	roundTrips, _ := n.tryVoters(ctx, peer)
+	return roundTrips, nil
+}
+
+// tryVoters calls the other voters but one, and tells how long each has taken, and who has not answered.
+func (n *Node) tryVoters(ctx context.Context, but string) (roundTrips map[string]time.Duration, unreached []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	roundTrips := map[string]time.Duration{}
+	roundTrips = map[string]time.Duration{}
 	for _, s := range n.servers() {
 		id := string(s.ID)
-		if s.Suffrage != raft.Voter || id == n.id.NodeID || id == peer {
+		if s.Suffrage != raft.Voter || id == n.id.NodeID || id == but {
 			continue
 		}
 		asking.Go(func() {
-			if asked := time.Now(); n.calls.call(ctx, id, callTime, nil, new(toldTime)) == nil {
-				took := time.Since(asked)
-				mu.Lock()
-				defer mu.Unlock()
-				roundTrips[id] = took
+			asked := time.Now()
+			err := n.calls.call(ctx, id, callTime, nil, new(toldTime))
+			took := time.Since(asked)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				unreached = append(unreached, id)
+				return
 			}
+			roundTrips[id] = took
 		})
 	}
 	asking.Wait()
-	return roundTrips, nil
+	return roundTrips, unreached
 }

@@ -86,6 +86,8 @@ type Member struct {
 	LongEntry *LongEntry `json:"long_entry,omitempty"`
 	// Stale says that it has not been able to catch up with the leader of late: it is cut off from him, or far behind.
 	Stale bool `json:"stale,omitempty"`
+	// Unreached are the ids of voters that answer here, and not there. It is asked only if that matters for FailureTolerance.
+	Unreached []string `json:"unreached,omitempty"`
 
 	levels command.LevelRange // that its program supports
 }
@@ -180,21 +182,15 @@ func (n *Node) Local() Status {
 	return s
 }
 
-// Status tells how the member and the group are. It asks the other members and
-// waits a second for them at most.
+// Status tells how the member and the group are. It asks the other members, and
+// waits a second for how they are, and two for whom they reach, at most.
 func (n *Node) Status(ctx context.Context) Status {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	soon, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	s := n.Local()
-	n.ask(ctx, s.Members)
-	n.compareMembers(ctx, s.Members)
-	reachable := 0
-	for _, m := range s.Members {
-		if m.Voter && m.Reachable && m.Refused == "" && m.Arriving == nil && !m.Stale {
-			reachable++
-		}
-	}
-	s.FailureTolerance = max(0, reachable-(s.Voters/2+1))
+	n.ask(soon, s.Members)
+	n.compareMembers(soon, s.Members)
+	s.FailureTolerance = n.failureTolerance(ctx, &s)
 	return s
 }
 

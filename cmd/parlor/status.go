@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -20,8 +21,8 @@ func statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "How this node and its group are",
 		Long: `Asks the running node of a data folder how it and its group are: who leads, how
-far each node is, how many may fail now without harm. It asks the other nodes
-and waits a second for them.
+far each node is, how many may fail now without harm. It asks the other nodes,
+also whether they reach each other, and waits a second or two for them.
 
   ROLE                   a learner gets everything, but has no vote yet
   LAST, COMMIT, APPLIED  the last entry of the node's log, the last one that it
@@ -139,6 +140,11 @@ func printTroubles(out io.Writer, s node.Status) {
 		}
 		if m.Stale && s.Leader != "" && m.Refused == "" && m.Arriving == nil && m.LongEntry == nil {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is cut off from the leader or far behind him (CONTACT, LAG); until it has caught up it cannot stand in for another node\n", m.ID, m.Name)
+		}
+		for _, other := range s.Members {
+			if slices.Contains(m.Unreached, other.ID) {
+				_, _ = fmt.Fprintf(out, "\n%.8s %s does not reach %.8s %s at %s: the two cannot be counted on to elect a leader. Is there a firewall between them?\n", m.ID, m.Name, other.ID, other.Name, other.Cluster)
+			}
 		}
 		if m.Quarantine != "" {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is in quarantine and serves nobody: run parlor cluster reseed on it\n  %s\n", m.ID, m.Name, m.Quarantine)

@@ -1,0 +1,30 @@
+package node
+
+import (
+	"slices"
+	"testing"
+)
+
+// Both followers reach the leader, and a rule for the way between them was forgotten. All works, but
+// the leader is not to fail.
+func TestFollowersThatDoNotReachEachOther(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, nil)
+	leader := g.members[g.leader()]
+	followers := g.others(leader)
+	one, other := followers[0], followers[1].NodeID()
+	address := one.book.Find(other)
+	g.wait("the status to tell who does not reach whom", func() bool {
+		one.book.Announce(other, freeAddress(t))
+		s := leader.Status(t.Context())
+		return s.FailureTolerance == 0 && slices.ContainsFunc(s.Members, func(m Member) bool {
+			return m.ID == one.NodeID() && slices.Equal(m.Unreached, []string{other})
+		})
+	})
+	g.wait("the leader to be needed", func() bool {
+		one.book.Announce(other, freeAddress(t))
+		return leader.without(t.Context(), leader.NodeID()).allow("removed", true) != nil
+	})
+	one.book.Announce(other, address)
+	g.wait("one member to be dispensable", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
+}

@@ -75,7 +75,7 @@ func (n *Node) answerRelay(ctx context.Context, peer string, body []byte) (any, 
 }
 
 // watchDetour ends the detour to a member when that answers again, or is one no more. It
-// tells of one that lasts: nothing else shows it, until the leader fails and the two cannot elect.
+// tells of one that lasts: should the leader fail, the two could not elect another.
 func (n *Node) watchDetour(id string) {
 	defer n.broadcasts.setDetour(id, "")
 	for told := false; slices.Contains(n.others(), id); told = true {

@@ -22,6 +22,8 @@ type mill struct {
 func formMill(t *testing.T) *mill {
 	m := new(mill)
 	m.group = form(t, 3, func(o *Options) {
+		// Who is elected during the entry takes office only after it: a machine that stands still is to cause no election.
+		o.Timing.Heartbeat, o.Timing.Election = slowness*5*time.Second, slowness*5*time.Second
 		name := o.Name
 		grind := func(c *command.Call, args [][]byte) (command.Reply, error) {
 			for m.holds(name) && t.Context().Err() == nil {

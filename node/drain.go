@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 )
 
@@ -36,8 +38,7 @@ func (n *Node) drainMember(ctx context.Context, id string, _ bool) error {
 }
 
 func (n *Node) anotherCouldLead(ctx context.Context, id string) bool {
-	e := n.without(ctx, id)
-	if e.voters == 0 {
+	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != id }) {
 		return false
 	}
 	if id == n.id.NodeID {

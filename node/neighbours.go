@@ -23,7 +23,7 @@ type neighbours struct {
 	count int
 }
 
-// Neighbours counts the other members that answer. They are asked, unless that
+// Neighbours counts the other members that answer and keep up. They are asked, unless that
 // was done in the last seconds.
 func (n *Node) Neighbours() int {
 	a := &n.neighbours

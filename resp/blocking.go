@@ -229,7 +229,7 @@ func (s *session) await(b blockedCall) command.Reply {
 		}
 		select {
 		case <-b.w.woken:
-			if reply := b.inVain(); !reply.IsNull() {
+			if reply := b.failIfStale(); !reply.IsNull() {
 				return reply
 			}
 			if b.asked == nil {
@@ -256,7 +256,7 @@ func (s *session) await(b blockedCall) command.Reply {
 				timeout = time.After(left)
 				continue
 			}
-			return b.inVain()
+			return b.failIfStale()
 		case withError := <-unblock:
 			if withError {
 				return command.Fail(errUnblocked)

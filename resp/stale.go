@@ -28,15 +28,15 @@ func (s *Server) watchGroup(now time.Time) {
 // that is the one thing that every client notices. They come again, to this node or to a better
 // one. Messages are not in the log, so a node that the leader still reaches gets them.
 func (s *Server) sendSubscribersAway(led bool) {
-	inVain := func(kind audience, name string) bool { return !led || s.events.chosen() != 0 && hearsKeys(kind, name) }
-	if n := s.pubsub.disconnect(inVain); n > 0 {
+	unheard := func(kind audience, name string) bool { return !led || s.events.chosen() != 0 && hearsKeys(kind, name) }
+	if n := s.pubsub.disconnect(unheard); n > 0 {
 		s.log.Warn("subscribers were disconnected: this node reaches no majority, or is far behind", "clients", n)
 	}
 }
 
-// inVain gives the error for a call that waits at a stale node, and null if it may
+// failIfStale gives the error for a call that waits at a stale node, and null if it may
 // wait on. After READONLY this node's own state is what a reader has asked for.
-func (b *blockedCall) inVain() command.Reply {
+func (b *blockedCall) failIfStale() command.Reply {
 	writes := b.e.spec.Is(command.Write)
 	if !writes && b.s.localReads || !b.s.server.store.Stale() {
 		return command.NullArray()

@@ -89,6 +89,8 @@ type Options struct {
 	disk   func(path string) folder.Disk // the file system of a file; tests have others
 	memory uint64                        // bytes that the process may hold; tests have others
 
+	resolver *net.Resolver // of other members' host names; nil: the system's, tests have others
+
 	wire  func(transport.Wire) transport.Wire // around raft's network; nil: nothing, tests lose and delay there
 	store func(raft.LogStore) raft.LogStore   // around the log's files; nil: nothing, tests hold them up
 

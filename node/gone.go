@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"syscall"
 	"time"
 
@@ -120,8 +119,9 @@ func (n *Node) looksGone(ctx context.Context, args goneArgs) goneAnswer {
 	if addr == "" || args.Leader == n.id.NodeID {
 		return goneAnswer{}
 	}
-	d := net.Dialer{Timeout: refusedTimeout}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
+	defer cancel()
+	conn, err := n.guard.Names.Connect(ctx, addr)
 	if err == nil {
 		_ = conn.Close()
 		return goneAnswer{}

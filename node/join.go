@@ -45,7 +45,9 @@ type joinRequest struct {
 	// already: one that was away while its own ended or lost its authority.
 	Renew bool `json:"renew,omitempty"`
 
-	cluster string // address that the new member is to be reached at; not sent
+	// Not sent:
+	cluster string // address that the new member is to be reached at
+	hidden  error  // why other machines would not reach it by that name; nil: they would
 }
 
 type joinAnswer struct {
@@ -105,7 +107,9 @@ func joinInto(ctx context.Context, opts Options, server, tokenText string) (fold
 	if id.Cluster, err = chooseAddress(opts); err != nil {
 		return folder.Identity{}, err
 	}
-	creds, answer, err := askForCertificate(ctx, server, t, joinRequest{NodeID: id.NodeID, Version: opts.Version, Levels: opts.Table.Levels(), cluster: id.Cluster})
+	creds, answer, err := askForCertificate(ctx, server, t, joinRequest{
+		NodeID: id.NodeID, Version: opts.Version, Levels: opts.Table.Levels(), cluster: id.Cluster, hidden: CheckName(ctx, id),
+	})
 	if err != nil {
 		return folder.Identity{}, err
 	}
@@ -206,7 +210,7 @@ func askToJoin(ctx context.Context, server string, t token, req joinRequest) (jo
 		return joinAnswer{}, fault.New(fault.Unreachable, "no member answers at "+server+": "+err.Error())
 	}
 	defer conn.Close()
-	if err := checkReachable(req.cluster, conn.LocalAddr(), conn.RemoteAddr()); err != nil {
+	if err := req.checkReachable(conn.LocalAddr(), conn.RemoteAddr()); err != nil {
 		return joinAnswer{}, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
@@ -235,14 +239,17 @@ func askToJoin(ctx context.Context, server string, t token, req joinRequest) (jo
 
 // checkReachable refuses a new member with a loopback address in a group on another
 // machine. That is where a connection to it has two addresses.
-func checkReachable(cluster string, local, remote net.Addr) error {
-	host, port, _ := net.SplitHostPort(cluster)
+func (r joinRequest) checkReachable(local, remote net.Addr) error {
 	from, _ := local.(*net.TCPAddr)
 	to, _ := remote.(*net.TCPAddr)
-	if host != "localhost" && !net.ParseIP(host).IsLoopback() || from == nil || to == nil || to.IP.IsLoopback() || to.IP.Equal(from.IP) {
+	if from == nil || to == nil || to.IP.IsLoopback() || to.IP.Equal(from.IP) {
 		return nil
 	}
-	return fault.New(fault.Invalid, fmt.Sprintf("cluster address %s is one that only this machine itself reaches, and the group is on another one, at %s: give one that the other nodes reach, such as --cluster %s", cluster, to, net.JoinHostPort(from.IP.String(), port)))
+	host, port, _ := net.SplitHostPort(r.cluster)
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return r.hidden
+	}
+	return fault.New(fault.Invalid, fmt.Sprintf("cluster address %s is one that only this machine itself reaches, and the group is on another one, at %s: give one that the other nodes reach, such as --cluster %s", r.cluster, to, net.JoinHostPort(from.IP.String(), port)))
 }
 
 // pinned accepts a server whose certificate was made by the authority that

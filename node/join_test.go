@@ -26,13 +26,16 @@ func TestAMemberThatNobodyReachesDoesNotJoin(t *testing.T) {
 		{"127.0.0.1:7401", "127.0.0.1", "127.0.0.1", false}, // all on this machine
 		{"127.0.0.1:7401", "10.0.0.1", "10.0.0.1", false},   // the same, by another of its addresses
 	} {
-		err := checkReachable(c.cluster, addr(c.from), addr(c.to))
+		err := joinRequest{cluster: c.cluster}.checkReachable(addr(c.from), addr(c.to))
 		if c.refused {
 			wantCode(t, err, fault.Invalid)
 		} else if err != nil {
 			t.Errorf("%s, joining from %s at %s: %v", c.cluster, c.from, c.to, err)
 		}
 	}
+	byName := joinRequest{cluster: "node2:7400", hidden: fault.New(fault.Invalid, "it stands for 127.0.1.1")}
+	wantCode(t, byName.checkReachable(addr("10.0.0.2"), addr("10.0.0.1")), fault.Invalid)
+	must(t, byName.checkReachable(addr("127.0.0.1"), addr("127.0.0.1")))
 }
 
 // A member that was given another address is asked before the group has heard of

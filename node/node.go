@@ -67,6 +67,7 @@ type Node struct {
 	pulse            atomic.Int64  // when everything was last seen to move, Unix nanoseconds
 	gotOn            atomic.Bool   // the state machine, since the last beat
 	leaderApplied    atomic.Uint64 // how far the leader's state was when he gave the last read index
+	unreached        atomic.Int64  // voters that did not answer when they were asked last
 	longEntry        atomic.Pointer[LongEntry]
 	readTime         *readTime
 	solitude         solitude
@@ -204,6 +205,7 @@ func prepare(opts Options, id folder.Identity) (*Node, error) {
 	n.guard = &link.Guard{
 		ClusterID: id.ClusterID, Ring: pki.NewKeyring(creds), Removed: n.isRemoved,
 		Clocks: n.clocks, Longest: opts.Timing.Reconnect, Mint: n.mintFor,
+		Names: link.NewNames(id.Found, opts.resolver, n.log),
 	}
 	cluster, self, err := pki.MemberOf(creds.Cert.Leaf)
 	if err != nil || cluster != id.ClusterID || self != id.NodeID {
@@ -239,12 +241,15 @@ func (n *Node) Start(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) start(context.Context) error {
+func (n *Node) start(ctx context.Context) error {
 	n.book = transport.NewBook(n.id.NodeID, n.id.Cluster)
 	n.calls = newCallClient(n.guard, n.book)
-	ln, err := link.Listen(n.id.ListenAddr())
+	ln, err := n.guard.Names.Listen(ctx, n.id.ListenAddr())
 	if err != nil {
 		return err
+	}
+	if err := n.guard.Names.CheckName(ctx, n.id.ListenAddr()); err != nil {
+		n.log.Warn("only nodes on this machine can be in a group with this one", "err", err)
 	}
 	n.openPort(ln)
 	n.wal.ahead = n.trans.Ahead
@@ -280,6 +285,7 @@ func (n *Node) start(context.Context) error {
 	n.background(func() { n.keepingCertificates(n.ctx) })
 	n.background(func() { n.watchingRoom(n.ctx) })
 	n.background(func() { n.watchingFiles(n.ctx) })
+	n.background(func() { n.watchingReach(n.ctx) })
 	n.background(func() { n.wal.guard(n.ctx, n.opt.Timing.Watchdog, n.opt.Fatal) })
 	n.RunAsLeader(n.tick)
 	n.RunAsLeader(n.governing)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -236,7 +235,9 @@ func (n *Node) startAt(ctx context.Context, id, addr string) (start uint64, ok b
 	if answers(pingTime) {
 		return st.Boot, true
 	}
-	conn, err := (&net.Dialer{Timeout: pingTime}).DialContext(ctx, "tcp", addr)
+	trying, cancel := context.WithTimeout(ctx, pingTime)
+	defer cancel()
+	conn, err := n.guard.Names.Connect(trying, addr)
 	if err != nil {
 		return 0, false
 	}

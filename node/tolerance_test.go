@@ -3,13 +3,14 @@ package node
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 // Both followers reach the leader, and a rule for the way between them was forgotten. All works, but
 // the leader is not to fail.
 func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 	t.Parallel()
-	g := form(t, 3, nil)
+	g := form(t, 3, func(o *Options) { o.Timing.Compare = 20 * time.Millisecond })
 	leader := g.members[g.leader()]
 	followers := g.others(leader)
 	one, other := followers[0], followers[1].NodeID()
@@ -25,6 +26,11 @@ func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 		one.book.Announce(other, freeAddress(t))
 		return leader.without(t.Context(), leader.NodeID()).allow("removed", true) != nil
 	})
+	g.wait("a metric to tell", func() bool {
+		one.book.Announce(other, freeAddress(t))
+		return one.unreached.Load() == 1
+	})
 	one.book.Announce(other, address)
+	g.wait("the metric to be good again", func() bool { return one.unreached.Load() == 0 })
 	g.wait("one member to be dispensable", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
 }

@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader: it takes no writes"
           do: "parlor status on each node; docs/operations.md, The majority is lost"
+      - alert: ParlorNodesApart
+        expr: parlor_voters_unreached > 0 unless on (job) up{job="parlor"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach a node that runs: if the leader fails, there may be no other"
+          do: "parlor status says who does not reach whom; mend the network between the two"
       - alert: ParlorShortOfRoom
         expr: max by (job) (parlor_alarms) > 0
         labels: {severity: critical}

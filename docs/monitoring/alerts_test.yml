@@ -76,3 +76,16 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="ParlorVisitorsTurnedAway", alertstate="firing", instance="a", job="parlor", severity="warning"}'
             value: 1
+  - interval: 1m
+    input_series:
+      - {series: 'parlor_voters_unreached{job="parlor", instance="a"}', values: "1x20"}
+      - {series: 'parlor_voters_unreached{job="parlor", instance="c"}', values: "0x20"}
+      - {series: 'up{job="parlor", instance="b"}', values: "0x10 1x10"}
+    promql_expr_test:
+      - expr: ALERTS{alertname="ParlorNodesApart", alertstate="firing"}
+        eval_time: 9m
+      - expr: ALERTS{alertname="ParlorNodesApart", alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="ParlorNodesApart", alertstate="firing", instance="a", job="parlor", severity="warning"}'
+            value: 1

@@ -40,6 +40,7 @@ type Patient struct {
 	Running bool              // the member runs now
 	Listen  map[string]string // addresses it listens on, by what for
 	Cluster string            // address at which the other members reach it; "" if it belongs to no group
+	Hidden  error             // why other machines do not reach it by its host name; nil: they do
 	Peers   map[string]string // cluster addresses of the other members, by node id
 	// Answers says which of the peers answered a running member; nil: it was
 	// not asked, they are dialled.
@@ -378,6 +379,9 @@ func firstCertificate(content []byte) (*x509.Certificate, error) {
 
 // peers looks whether the other members can be reached.
 func (p Patient) peers(ctx context.Context) (out []Finding) {
+	if p.Hidden != nil {
+		out = append(out, Finding{Check: "cluster address", Status: Warn, Found: p.Hidden.Error(), Advice: "unless all nodes are on this machine, do so and restart it"})
+	}
 	if loopback(p.Cluster) {
 		for _, id := range sortedKeys(p.Peers) {
 			if loopback(p.Peers[id]) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"net"
 	"os"
@@ -133,6 +134,7 @@ func TestAnAddressThatNoOtherMachineReaches(t *testing.T) {
 	if about("127.0.0.1:7400", "127.0.0.1:7401") || about("10.0.0.2:7400", "10.0.0.1:7400") {
 		t.Error("an address that the others reach is not healthy")
 	}
+	want(t, finding(t, Patient{Cluster: "node1:7400", Hidden: errors.New("it stands for 127.0.1.1")}.peers(t.Context()), "cluster address"), Warn)
 }
 
 func TestCertificates(t *testing.T) {

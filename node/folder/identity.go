@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 
@@ -54,6 +55,8 @@ type Identity struct {
 	Level     int               `json:"level,omitempty"`     // the group's feature level, if above the first
 	Starts    map[string]uint64 `json:"starts,omitempty"`    // number of every member's last start, by node id
 	StartsAt  uint64            `json:"starts_at,omitempty"` // log index that Starts is as of
+
+	Found map[string][]netip.Addr `json:"found,omitempty"` // what the host names in these addresses last stood for
 }
 
 const identityFormat = 2

@@ -35,6 +35,7 @@ type Guard struct {
 	Removed   func(nodeID string) bool // was that member taken out of the group?
 	Clocks    func() []time.Time       // what time it is, by each clock that may be right
 	Longest   time.Duration            // that a connection lives
+	Names     *Names                   // finds members that go by host names
 	// Mint gives a certificate of this member by the authority whose
 	// fingerprint begins with pin, for a new member that knows only that one.
 	Mint func(pin string) (*tls.Certificate, error)

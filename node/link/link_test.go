@@ -39,6 +39,7 @@ func guards(t testing.TB, ids ...string) []*Guard {
 		all = append(all, &Guard{
 			ClusterID: group, Ring: pki.NewKeyring(pki.NewCredentials(1, []*x509.Certificate{ca.Cert}, pair)),
 			Removed: func(string) bool { return false }, Clocks: clocks, Longest: time.Hour,
+			Names: NewNames(nil, nil, slog.New(slog.DiscardHandler)),
 		})
 	}
 	return all

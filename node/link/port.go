@@ -218,14 +218,16 @@ func (p *Port) Close() {
 func Dial(ctx context.Context, g *Guard, proto, nodeID, addr string) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	d := tls.Dialer{Config: g.client(proto, nodeID)}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := g.Names.Connect(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", addr, err)
 	}
-	secure := conn.(*tls.Conn)
-	if err := boundSilence(secure.NetConn(), lostTimeout); err != nil {
-		conn.Close()
+	secure := tls.Client(raw, g.client(proto, nodeID))
+	if err = secure.HandshakeContext(ctx); err == nil {
+		err = boundSilence(raw, lostTimeout)
+	}
+	if err != nil {
+		raw.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", addr, err)
 	}
 	return secure, nil

@@ -49,10 +49,8 @@ func Doctor(ctx context.Context, o Options) ([]doctor.Finding, error) {
 		}
 	})
 	if formed == nil {
-		p.Listen["cluster"], p.Cluster, p.Peers = id.Cluster, id.Cluster, id.Peers
-		if id.Listen != "" {
-			p.Listen["cluster"] = id.Listen
-		}
+		p.Listen["cluster"], p.Cluster, p.Peers = id.ListenAddr(), id.Cluster, id.Peers
+		p.Hidden = node.CheckName(ctx, id)
 		attend(ctx, &p)
 	}
 	if !p.Running {

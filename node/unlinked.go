@@ -1,17 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
 )
 
-// A file that is removed while it is open takes writes and syncs as before, and is gone with
-// the process. So a member looks now and then whether its files still have their names.
+// A file that is removed, replaced or emptied while it is open takes writes and syncs as before, and
+// the next start finds nothing of them. So a member looks now and then whether its files are still its own.
 
 // watchingFiles does that until ctx ends, or one is gone.
 func (n *Node) watchingFiles(ctx context.Context) {
@@ -23,8 +21,8 @@ func (n *Node) watchingFiles(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if path := n.missingFile(); path != "" {
-			n.loseFile(path)
+		if mishap := cmp.Or(n.db.Mishap(), n.logFiles.Mishap()); mishap != "" {
+			n.loseFile(mishap)
 			return
 		}
 	}
@@ -33,24 +31,16 @@ func (n *Node) watchingFiles(ctx context.Context) {
 // loseFile ends a member that has others, so that nobody counts on its disk. The only one has the last
 // copy: it refuses writes and stays, for a backup to be taken. That holds for good, since what
 // comes back under the name may be another file.
-func (n *Node) loseFile(path string) {
-	what := path + " was removed or moved while this node ran"
+func (n *Node) loseFile(mishap string) {
+	what := mishap + " while this node ran"
 	if !n.onlyVoter() {
 		n.opt.Fatal(fault.New(fault.Damaged, what+": what it acknowledged from now on would not last"))
 		return
 	}
 	why := fault.New(fault.Damaged, what+", so it takes no more writes. Run `parlor backup` before you stop it; "+
-		"then move the file back and start it again, or restore the backup")
+		"then restore the backup, or, if the file was only moved, move it back and start it again")
 	n.unlinked.Store(why)
 	n.log.Error("a file of this node is gone", "err", why)
-}
-
-// missingFile gives the path of a file of table or log that is in use and not there; "": all are.
-func (n *Node) missingFile() string {
-	if _, err := os.Stat(n.db.Path()); errors.Is(err, fs.ErrNotExist) {
-		return n.db.Path()
-	}
-	return n.logFiles.Missing()
 }
 
 // Unlinked says why this member, the only one, takes no writes: a file of it is gone. nil: none is.

@@ -33,13 +33,22 @@ func TestAMemberWhoseLogIsRemovedEnds(t *testing.T) {
 // The only member has the last copy of what is removed. It acknowledges nothing more, and can be read and backed up.
 func TestTheOnlyMemberOutlivesItsFiles(t *testing.T) {
 	t.Parallel()
-	for _, pattern := range []string{folder.Table + "/*.db", folder.Log + "/*.wal"} {
+	const table, log = folder.Table + "/*.db", folder.Log + "/*.wal"
+	emptied := func(path string) error { return os.Truncate(path, 0) }
+	putBack := func(path string) error { // as rsync does
+		content, err := os.ReadFile(path)
+		return errors.Join(err, os.WriteFile(path+".new", content, 0o600), os.Rename(path+".new", path))
+	}
+	for _, c := range []struct {
+		pattern string
+		mishap  func(path string) error
+	}{{table, os.Remove}, {table, putBack}, {log, os.Remove}, {log, putBack}, {log, emptied}} {
 		g := form(t, 1, nil)
 		m := g.members[0]
 		must(t, m.write(t.Context(), command.New("SET", "k", "kept")))
-		files, err := filepath.Glob(filepath.Join(m.opt.Dir, pattern))
+		files, err := filepath.Glob(filepath.Join(m.opt.Dir, c.pattern))
 		must(t, err)
-		must(t, os.Remove(files[0]))
+		must(t, c.mishap(files[0]))
 		g.wait("it to notice", func() bool { return m.Unlinked() != nil })
 
 		if err := m.write(t.Context(), command.New("SET", "k", "lost")); !errors.Is(err, command.ErrNoLeader) || !strings.Contains(err.Error(), files[0]) {

@@ -38,7 +38,7 @@ type LogFiles struct {
 	dir  string
 	size int64 // of a file
 
-	inUse sync.Map // paths of the files that are the log's; no values
+	inUse sync.Map // the files that are the log's: path → fs.FileInfo of when it was opened
 
 	mu      sync.Mutex
 	ready   bool     // there is a spare file
@@ -125,13 +125,13 @@ func (l *LogFiles) Delete(dir, name string) error {
 	return nil
 }
 
-// Missing gives the path of a file of the log that somebody else has removed; "": all are there.
-func (l *LogFiles) Missing() string {
-	for key := range l.inUse.Range {
+// Mishap gives the path of a file of the log and its storage.Mishap; "": none has had one.
+func (l *LogFiles) Mishap() string {
+	for key, was := range l.inUse.Range {
 		path := key.(string)
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		if what := storage.Mishap(path, was.(fs.FileInfo)); what != "" {
 			if _, still := l.inUse.Load(path); still { // else the log has let it go meanwhile
-				return path
+				return path + " " + what
 			}
 		}
 	}
@@ -140,8 +140,9 @@ func (l *LogFiles) Missing() string {
 
 // opened notes that a file is the log's, unless opening it has failed.
 func (l *LogFiles) opened(dir, name string, err error) {
-	if err == nil {
-		l.inUse.Store(filepath.Join(dir, name), nil)
+	path := filepath.Join(dir, name)
+	if was, errStat := os.Stat(path); err == nil && errStat == nil {
+		l.inUse.Store(path, was)
 	}
 }
 

@@ -172,9 +172,10 @@ func orDefault[T int | int64 | time.Duration](v, def T) T {
 // DB is the ordered table. Changes come from one goroutine, the apply
 // goroutine (Begin, Freeze, Install); everything else may be called from any.
 type DB struct {
-	dir  string
-	opt  Options
-	lock *os.File
+	dir   string
+	opt   Options
+	lock  *os.File
+	named named
 
 	// mu guards the view and what follows it. The apply goroutine holds it for
 	// a batch, readers for a short read. Nothing else that is slow is done under it.
@@ -300,6 +301,11 @@ func (db *DB) open() error {
 	if err := relist(path, db.opt); err != nil {
 		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
+	was, err := os.Stat(path)
+	if err != nil {
+		return fmt.Errorf("opening data file: %w", err)
+	}
+	db.named.was = was
 	f, err := db.openFile(path)
 	if err != nil {
 		return err

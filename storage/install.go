@@ -298,7 +298,7 @@ func (db *DB) Install(in *Incoming) error {
 // it. The caller holds disk, and publishes the file.
 func (db *DB) swapFile(tmp string) (*file, *base, error) {
 	path := db.Path()
-	if err := replaceFile(tmp, path); err != nil {
+	if err := db.named.replace(tmp, path); err != nil {
 		return nil, nil, err
 	}
 	db.file.replaced, db.file.wanted = db.ctx, db.shortOfRoom // before the last reference to it is given up

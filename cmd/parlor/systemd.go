@@ -36,6 +36,9 @@ func (m *serviceManager) notify(state string) {
 	}
 }
 
+// notifyTime is how long a service manager that reads nothing is waited for: a node goes on without it.
+const notifyTime = time.Second
+
 func (m *serviceManager) send(state string) error {
 	// A name that begins with @ is an abstract socket, for Go as for systemd.
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: m.socket, Net: "unixgram"})
@@ -43,6 +46,7 @@ func (m *serviceManager) send(state string) error {
 		return fmt.Errorf("reaching its socket: %w", err)
 	}
 	defer conn.Close()
+	_ = conn.SetWriteDeadline(time.Now().Add(notifyTime)) // it fails for a closed one only
 	if _, err := conn.Write([]byte(state)); err != nil {
 		return fmt.Errorf("writing to its socket: %w", err)
 	}

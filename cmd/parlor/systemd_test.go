@@ -112,3 +112,16 @@ func TestSystemdStartsANodeThatTheWatchdogAborts(t *testing.T) {
 		t.Errorf("it ends with exit code %d", code)
 	}
 }
+
+func TestAServiceManagerThatReadsNothingHoldsNobodyUp(t *testing.T) {
+	t.Parallel()
+	socket := filepath.Join(t.TempDir(), "n")
+	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		t.Skip(err) // the path is too long here
+	}
+	defer conn.Close()
+	m := &serviceManager{socket: socket}
+	for m.send("WATCHDOG=1") == nil { // until its queue is full
+	}
+}

@@ -85,11 +85,14 @@ type Config struct {
 	// Version is the version of the product, for INFO.
 	Version string
 	// Status tells the state of the node and its group, for INFO and WAIT. It
-	// is called once a command. Nil: nothing is told of the group.
+	// is called once a command, and must not wait for a write that holds up. Nil: nothing is told of the group.
 	Status func() Status
 	// Others counts the other nodes of the group that answer now, for INFO. Nil:
 	// there are none.
 	Others func() int
+	// HeldUp says which write has kept readers from the Store for a second or more, for people; empty:
+	// none has. It must not wait. Nil: none ever does.
+	HeldUp func() string
 }
 
 // Status is the state of the node that INFO shows.
@@ -120,6 +123,9 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.MaxClients, 10000)
 	if c.Crowded == nil {
 		c.Crowded = func(net.Conn) bool { return false }
+	}
+	if c.HeldUp == nil {
+		c.HeldUp = func() string { return "" }
 	}
 	if c.Others == nil {
 		c.Others = func() int { return 0 }

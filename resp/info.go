@@ -334,7 +334,7 @@ func (s *Server) clientBytes(class clientClass) (n int64) {
 	return n
 }
 
-func infoParlor(_ *session, f *infoFields) error {
+func infoParlor(s *session, f *infoFields) error {
 	st, ok := f.status()
 	if !ok {
 		return nil
@@ -348,6 +348,7 @@ func infoParlor(_ *session, f *infoFields) error {
 	f.add("members", st.Members)
 	f.add("epoch", st.Epoch)
 	f.add("state_hash", st.StateHash)
+	f.add("held_up", s.server.config.HeldUp())
 	return nil
 }
 
@@ -367,8 +368,12 @@ type keyCount struct {
 }
 
 // countKeys gives the databases that have keys. That takes long where many were just
-// written, or have just expired.
+// written, or have just expired. While a write holds up readers it gives the last count, if there was one.
 func (s *session) countKeys() (all []keyCount, err error) {
+	if s.server.config.HeldUp() != "" {
+		all, _ = s.server.counted.Load().([]keyCount)
+		return all, nil
+	}
 	err = s.server.look(func(tx *keyspace.Tx) error {
 		all = all[:0]
 		for db := range uint8(keyspace.Databases) {
@@ -386,6 +391,7 @@ func (s *session) countKeys() (all []keyCount, err error) {
 	if err != nil {
 		return nil, storeError(err, command.ErrUnconfirmed)
 	}
+	s.server.counted.Store(all)
 	return all, nil
 }
 

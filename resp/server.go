@@ -37,6 +37,7 @@ type Server struct {
 	labour     *gate // of work for the state machine
 	rates      rates
 	memory     memoryPeak
+	counted    atomic.Value // the last []keyCount
 	paused     pause
 	hub        *hub
 	ledAt      atomic.Int64 // when the group was asked last, by the stopwatch, what it has answered
@@ -160,6 +161,7 @@ func (s *Server) Serve() error {
 	loops, err := eventloop.New(len(s.lanes), eventloop.Hooks{
 		Turned: func(loop int) { s.lanes[loop].turned() },
 		Lull:   func(loop int) bool { return s.lanes[loop].lull() },
+		HeldUp: func() bool { return s.config.HeldUp() != "" },
 	})
 	switch {
 	case err == nil:

@@ -185,6 +185,12 @@ func sortFromTheDisk(t *testing.T, g *localGroup) {
 	if out, err := parlor(t.Context(), "status", "--data-dir", leader.dataDir); !strings.Contains(string(out), `is at SORT "ids"`) {
 		t.Errorf("status says (%v)\n%s", err, out)
 	}
+	sre := dialRaw(t, leader.resp)
+	defer sre.close()
+	sre.send("INFO")
+	if info := sre.flush(t, 1)[0]; !strings.Contains(string(info), `is at SORT "ids"`) {
+		t.Errorf("INFO says\n%s", info)
+	}
 	for gauges(t.Context(), leader)["parlor_long_entry_seconds"] > 0 {
 		g.mustBeSeen(t)
 		time.Sleep(time.Second)

@@ -42,6 +42,7 @@ type server struct {
 	failed   chan error // a front door that cannot go on
 	room     room
 	seeded   atomic.Bool
+	epoch    atomic.Value // the string that INFO has last read
 	draining draining
 
 	keys       []*keyPair // of the doors that speak TLS
@@ -356,7 +357,7 @@ func (s *server) warnings() (list []string) {
 
 func (s *server) openRESP(door net.Listener, secure *crowd.TLS) error {
 	config := resp.Config{
-		Addr: s.o.RESP, Password: s.o.RESPPassword, Version: s.o.Version, Status: s.respStatus, Others: s.member.Neighbours, Debug: s.o.RESPDebug,
+		Addr: s.o.RESP, Password: s.o.RESPPassword, Version: s.o.Version, Status: s.respStatus, Others: s.member.Neighbours, HeldUp: s.heldUp, Debug: s.o.RESPDebug,
 		TLS: secure, Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory,
 	}
 	for _, notice := range config.Notices() {

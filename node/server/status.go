@@ -14,10 +14,21 @@ func (s *server) respStatus() resp.Status {
 		Applied: st.Applied, StateHash: st.StateHash, Members: len(st.Members), DiskBytes: st.DataBytes,
 		Expired: s.member.ExpiredKeys(),
 	}
-	_ = s.member.View(func(tx *keyspace.Tx) error {
-		epoch, err := core.Epoch(tx)
-		out.Epoch = epoch
-		return err
-	})
+	if s.member.LongEntry() == nil {
+		_ = s.member.View(func(tx *keyspace.Tx) error {
+			epoch, err := core.Epoch(tx)
+			s.epoch.Store(epoch)
+			return err
+		})
+	}
+	out.Epoch, _ = s.epoch.Load().(string)
 	return out
+}
+
+// heldUp is resp.Config.HeldUp.
+func (s *server) heldUp() string {
+	if e := s.member.LongEntry(); e != nil {
+		return "this node " + e.String()
+	}
+	return ""
 }

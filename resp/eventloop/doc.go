@@ -26,7 +26,7 @@ import "errors"
 // ErrAgain is what TryRead fails with when there is nothing to read yet.
 var ErrAgain = errors.New("no input yet")
 
-// Hooks are what a loop calls between connections, with its number from 0. Each may
+// Hooks are what a loop calls between connections; loop is its number from 0. Each may
 // be nil.
 type Hooks struct {
 	// Turned is called when it has served all that came at once, or some that took long.
@@ -35,4 +35,7 @@ type Hooks struct {
 	// something always has. It may wait, as all connections of the loop do then, and
 	// says whether it has.
 	Lull func(loop int) (waited bool)
+	// HeldUp says whether the loops may be waiting for long after all. Meanwhile connections are
+	// served on goroutines, but for those of the turn that waits. Any goroutine calls it.
+	HeldUp func() bool
 }

@@ -27,6 +27,9 @@ func New(n int, hooks Hooks) (*Group, error) {
 	if hooks.Lull == nil {
 		hooks.Lull = func(int) bool { return false }
 	}
+	if hooks.HeldUp == nil {
+		hooks.HeldUp = func() bool { return false }
+	}
 	g := &Group{hooks: hooks}
 	for range n + ringsBeside {
 		r, err := newRing()
@@ -101,9 +104,10 @@ type loop struct {
 	number int
 	turns  int // since the last lull
 
-	epoll int
-	bell  int // an eventfd that ends it
-	ended chan struct{}
+	epoll    int
+	bell     int // an eventfd that ends it
+	ended    chan struct{}
+	relieved chan struct{} // closed when its stand-in has ended
 
 	mu         sync.Mutex
 	conns      map[int32]*Conn // by descriptor
@@ -124,13 +128,14 @@ func newLoop(group *Group, number int) (*loop, error) {
 		syscall.Close(epoll)
 		return nil, os.NewSyscallError("eventfd2", errno)
 	}
-	l := &loop{group: group, number: number, epoll: epoll, bell: int(bell), ended: make(chan struct{}), conns: map[int32]*Conn{}}
+	l := &loop{group: group, number: number, epoll: epoll, bell: int(bell), ended: make(chan struct{}), relieved: make(chan struct{}), conns: map[int32]*Conn{}}
 	if err := syscall.EpollCtl(epoll, syscall.EPOLL_CTL_ADD, l.bell, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(l.bell)}); err != nil {
 		syscall.Close(epoll)
 		syscall.Close(l.bell)
 		return nil, os.NewSyscallError("epoll_ctl", err)
 	}
 	go l.run()
+	go l.standIn()
 	return l, nil
 }
 
@@ -138,6 +143,7 @@ func (l *loop) close() {
 	one := [8]byte{1}
 	_, _ = syscall.Write(l.bell, one[:])
 	<-l.ended
+	<-l.relieved
 	syscall.Close(l.bell)
 	syscall.Close(l.epoll)
 }
@@ -179,18 +185,23 @@ func (l *loop) run() {
 	events := make([]syscall.EpollEvent, ringSize)
 	owned := make([]*Conn, 0, ringSize)
 	for last := false; !last; {
-		n := l.next(events)
-		for i := range events[:n] {
-			if int(events[i].Fd) == l.bell {
-				last = true
-			} else if c := l.find(&events[i]); c != nil && c.tell(events[i].Events) {
-				owned = append(owned, c)
-			}
-		}
+		owned, last = l.take(events[:l.next(events)], owned[:0])
 		l.serve(owned)
 		clear(owned)
-		owned = owned[:0]
 	}
+}
+
+// take tells connections what has happened to them, and appends those that the caller owns from now on.
+// The bell, once rung, is among all later events.
+func (l *loop) take(events []syscall.EpollEvent, owned []*Conn) (_ []*Conn, rung bool) {
+	for i := range events {
+		if int(events[i].Fd) == l.bell {
+			rung = true
+		} else if c := l.find(&events[i]); c != nil && c.tell(events[i].Events) {
+			owned = append(owned, c)
+		}
+	}
+	return owned, rung
 }
 
 // longTurn is after what time a turn ends although there is more to serve, so that

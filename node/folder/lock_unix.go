@@ -23,27 +23,43 @@ func Lock(dir string) (io.Closer, error) {
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, WithOwner(dir, fmt.Errorf("locking the data folder: %w", err))
+	var l folderLock
+	var err error
+	if l.file, err = lock(filepath.Join(dir, LockFile), os.O_RDWR|os.O_CREATE); err == nil {
+		// Who is told LOCKED may delete the file; he cannot delete the folder. Not every file system locks one.
+		if l.folder, err = lock(dir, os.O_RDONLY); !errors.Is(err, syscall.EWOULDBLOCK) {
+			return l, nil
+		}
+		_ = l.Close()
 	}
-	err = storage.LockFile(f)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		f.Close()
 		return nil, fault.New(fault.Locked, "another process uses the data folder "+dir+": stop it, or give another folder")
 	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking the data folder: %w", err)
-	}
-	return folderLock{f}, nil
+	return nil, WithOwner(dir, fmt.Errorf("locking the data folder: %w", err))
 }
 
-// folderLock is the lock of a data folder.
-type folderLock struct{ *os.File }
+func lock(path string, flags int) (*os.File, error) {
+	f, err := os.OpenFile(path, flags, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := storage.LockFile(f); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// folderLock is the lock of a data folder. folder may be nil.
+type folderLock struct{ file, folder *os.File }
 
 // Close gives it back.
-func (l folderLock) Close() error { return storage.UnlockFile(l.File) }
+func (l folderLock) Close() (err error) {
+	if l.folder != nil {
+		err = storage.UnlockFile(l.folder)
+	}
+	return errors.Join(err, storage.UnlockFile(l.file))
+}
 
 // ownerOf is the user that a file or folder belongs to.
 func ownerOf(path string) (uid int, ok bool) {

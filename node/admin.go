@@ -152,11 +152,50 @@ func AnswerAdmin(w http.ResponseWriter, out any, err error) {
 }
 
 // serveAdmin serves until ctx ends.
+// serveAdmin serves until ctx ends, on another socket if somebody removes this one.
 func (n *Node) serveAdmin(ctx context.Context, ln net.Listener) {
 	srv := &http.Server{Handler: n.adminHandler(), ReadHeaderTimeout: 5 * time.Second}
-	stop := context.AfterFunc(ctx, func() { srv.Close() })
-	defer stop()
-	if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-		n.log.Error("the admin socket failed", "err", err)
+	defer srv.Close()
+	for ln != nil {
+		served := make(chan error, 1)
+		go func() { served <- srv.Serve(ln) }()
+		for n.housekeep(ctx) && !n.socketGone() {
+		}
+		_ = ln.Close() // those who are connected stay
+		if err := <-served; !errors.Is(err, net.ErrClosed) {
+			n.log.Error("the admin socket failed", "err", err)
+		}
+		ln = n.listenAdminAgain(ctx)
+	}
+}
+
+func (n *Node) socketGone() bool {
+	_, err := os.Lstat(folder.Socket(n.opt.Dir))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// listenAdminAgain tries until ctx ends; nil then. It makes no data folder: one that was moved could not be moved back.
+func (n *Node) listenAdminAgain(ctx context.Context) net.Listener {
+	for n.housekeep(ctx) {
+		if _, err := os.Stat(n.opt.Dir); err != nil || !n.socketGone() { // or it is another node's by now
+			continue
+		}
+		ln, err := listenAdmin(n.opt.Dir)
+		if err == nil {
+			n.log.Warn("the admin socket was removed, and has been made anew")
+			return ln
+		}
+		n.complaining("the admin socket was removed", err)
+	}
+	return nil
+}
+
+// housekeep waits until it is time for the next look; false: ctx has ended.
+func (n *Node) housekeep(ctx context.Context) bool {
+	select {
+	case <-time.After(n.opt.Timing.Housekeep):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/backup"
 	"github.com/parlorchat/parlor/storage/command"
@@ -64,6 +66,11 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 			return nil, fault.New(fault.NoLeader, "no leader, or this node is behind: the backup could lack what others have acknowledged; --stale takes what this node has")
 		} else if err != nil {
 			return nil, err
+		}
+	}
+	if n.Unlinked() != nil { // a checkpoint needs a place for its journal
+		if err := storage.MakeDir(filepath.Join(n.opt.Dir, folder.Table)); err != nil {
+			return nil, fmt.Errorf("making the table's folder again: %w", err)
 		}
 	}
 	if err := n.checkpointAt(ctx, n.Applied()); err != nil {

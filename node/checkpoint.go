@@ -35,7 +35,7 @@ func (n *Node) checkpointing(ctx context.Context) {
 
 func (n *Node) checkpointDue() bool {
 	bytes := n.db.OverlayBytes()
-	if n.awaitsSeed(bytes) {
+	if n.awaitsSeed(bytes) || n.Unlinked() != nil { // one that fails would end the process with the last copy
 		return false
 	}
 	if bytes >= n.opt.Limits.OverlayBytes {

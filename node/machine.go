@@ -110,6 +110,7 @@ func (m *machine) openLog(n *Node) error {
 	if err != nil {
 		return fmt.Errorf("opening the log: %w", err)
 	}
+	m.logFiles.WatchMeta()
 	m.stable = m.files
 	of, err := m.stable.Get(clusterName)
 	if err != nil && !errors.Is(err, wal.ErrNotFound) {

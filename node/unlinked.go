@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
 )
@@ -13,14 +12,7 @@ import (
 
 // watchingFiles does that until ctx ends, or one is gone.
 func (n *Node) watchingFiles(ctx context.Context) {
-	every := time.NewTicker(n.opt.Timing.Housekeep)
-	defer every.Stop()
-	for {
-		select {
-		case <-every.C:
-		case <-ctx.Done():
-			return
-		}
+	for n.housekeep(ctx) {
 		if mishap := cmp.Or(n.db.Mishap(), n.logFiles.Mishap()); mishap != "" {
 			n.loseFile(mishap)
 			return
@@ -37,8 +29,8 @@ func (n *Node) loseFile(mishap string) {
 		n.opt.Fatal(fault.New(fault.Damaged, what+": what it acknowledged from now on would not last"))
 		return
 	}
-	why := fault.New(fault.Damaged, what+", so it takes no more writes. Run `parlor backup` before you stop it; "+
-		"then restore the backup, or, if the file was only moved, move it back and start it again")
+	why := fault.New(fault.Damaged, what+", so it takes no more writes. Run `parlor backup` before you stop it "+
+		"(if the data folder is gone, make an empty one first); then restore the backup, or, if the file was only moved, move it back and start it again")
 	n.unlinked.Store(why)
 	n.log.Error("a file of this node is gone", "err", why)
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,7 +43,7 @@ func TestTheOnlyMemberOutlivesItsFiles(t *testing.T) {
 	for _, c := range []struct {
 		pattern string
 		mishap  func(path string) error
-	}{{table, os.Remove}, {table, putBack}, {log, os.Remove}, {log, putBack}, {log, emptied}} {
+	}{{table, os.Remove}, {table, putBack}, {log, os.Remove}, {log, putBack}, {log, emptied}, {folder.Log + "/*.db", os.Remove}} {
 		g := form(t, 1, nil)
 		m := g.members[0]
 		must(t, m.write(t.Context(), command.New("SET", "k", "kept")))
@@ -63,5 +64,28 @@ func TestTheOnlyMemberOutlivesItsFiles(t *testing.T) {
 		backup, err := m.startBackup(t.Context(), BackupOptions{})
 		must(t, err)
 		backup.stream.Close()
+	}
+}
+
+// Somebody takes the data folder for another one, and removes it with all that is in it.
+func TestABackupIsTakenOfAMemberWhoseFolderIsGone(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	m := g.members[0]
+	g.do(m, "SET", "k", "in the table")
+	m.checkpoint()
+	g.do(m, "SET", "other", "in memory")
+	g.wait("the folder to be gone", func() bool { return os.RemoveAll(m.opt.Dir) == nil })
+	g.wait("it to notice", func() bool { return m.Unlinked() != nil })
+
+	must(t, os.MkdirAll(m.opt.Dir, 0o700))
+	g.wait("the command line to reach it", func() bool {
+		_, err := NewAdmin(m.opt.Dir).Status(t.Context())
+		return err == nil
+	})
+	manifest, err := m.Backup(t.Context(), io.Discard, BackupOptions{})
+	must(t, err)
+	if want := m.state().StateHash; manifest.StateHash != want {
+		t.Errorf("the backup has the state %s, the member %s", manifest.StateHash, want)
 	}
 }

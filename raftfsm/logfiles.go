@@ -138,6 +138,10 @@ func (l *LogFiles) Mishap() string {
 	return ""
 }
 
+// WatchMeta is called when raft-wal has opened the log. From then on Mishap looks at the file
+// with the vote and the list of the others, too.
+func (l *LogFiles) WatchMeta() { l.opened(l.dir, metaFile, nil) }
+
 // opened notes that a file is the log's, unless opening it has failed.
 func (l *LogFiles) opened(dir, name string, err error) {
 	path := filepath.Join(dir, name)

@@ -198,7 +198,7 @@ func prepare(opts Options, id folder.Identity) (*Node, error) {
 	n.clock = newLeaderClock(n.log, opts.wall)
 	n.routes = newRoutes(n.metrics.leaderChanges.Inc)
 	n.reads, n.leaderRound = newReadIndexer(n.readRound), newReadIndexer(n.leaderReadIndex)
-	creds, err := pki.LoadCredentials(filepath.Join(opts.Dir, folder.Certificates))
+	creds, err := n.credentials()
 	if err != nil {
 		return nil, err
 	}

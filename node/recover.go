@@ -51,21 +51,26 @@ type Recovered struct {
 // they are sent this one's state, and get their votes back when they have it.
 // All others are taken out for good. The folder is first copied to save, which
 // must not exist; it may be in the folder. If Recover fails or is interrupted, it
-// can be called again.
+// can be called again. It makes node.json anew if that is gone or damaged.
 func Recover(ctx context.Context, opts Options, keep []string, save string) (Recovered, error) {
 	opts = opts.withDefaults()
 	if err := opts.check(); err != nil {
 		return Recovered{}, err
 	}
-	id, err := folder.Inspect(opts.Dir)
-	if err != nil {
-		return Recovered{}, err
+	id, errIdentity := folder.Inspect(opts.Dir)
+	if e := (*fault.Error)(nil); errIdentity != nil && !(errors.As(errIdentity, &e) && e.Code == fault.Damaged) {
+		return Recovered{}, errIdentity
 	}
 	lock, err := folder.Lock(opts.Dir)
 	if err != nil {
 		return Recovered{}, err
 	}
 	defer lock.Close()
+	if errIdentity != nil {
+		if id, err = identityByCertificate(opts.Dir); err != nil {
+			return Recovered{}, fault.New(fault.Damaged, fmt.Sprintf("%s is gone or damaged, and the rest of the folder does not tell whose it is (%v): restore a backup", folder.IdentityFile, err))
+		}
+	}
 	// A storage error must end this, and is no reason to end the process.
 	var broken error
 	opts.Fatal = func(err error) {
@@ -79,6 +84,11 @@ func Recover(ctx context.Context, opts Options, keep []string, save string) (Rec
 			return Recovered{}, e
 		}
 		return Recovered{}, fmt.Errorf("copying the data first (nothing was changed): %w", err)
+	}
+	if errIdentity != nil {
+		if err := id.Write(opts.Dir); err != nil {
+			return Recovered{}, err
+		}
 	}
 	r, err := recoverMember(ctx, opts, id, keep, &broken)
 	r.Saved = save

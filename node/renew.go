@@ -98,7 +98,7 @@ func (n *Node) keepCertificate(now bool) error {
 				return err
 			}
 			reason = "" // nobody can sign now: the next revision will say who does
-		} else if cert, err = n.certificateBy(ca, n.opt.Timing.CertLife); err != nil {
+		} else if cert, err = n.certificateBy(ca, pki.ValidFor(n.opt.Timing.CertLife, n.clocks())); err != nil {
 			return err
 		}
 	}
@@ -146,12 +146,12 @@ func renewalDue(cert *x509.Certificate, life time.Duration) time.Time {
 }
 
 // certificateBy makes a new key and has it signed.
-func (n *Node) certificateBy(ca *pki.Authority, life time.Duration) (tls.Certificate, error) {
+func (n *Node) certificateBy(ca *pki.Authority, valid pki.Validity) (tls.Certificate, error) {
 	key, csr, err := pki.NewKey()
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	der, err := ca.Sign(csr, n.id.ClusterID, n.id.NodeID, pki.ValidFor(life, n.clocks()))
+	der, err := ca.Sign(csr, n.id.ClusterID, n.id.NodeID, valid)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("signing the member's certificate: %w", err)
 	}
@@ -174,7 +174,7 @@ func (n *Node) mintFor(pin string) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert, err := n.certificateBy(ca, time.Hour)
+	cert, err := n.certificateBy(ca, pki.ValidFor(time.Hour, n.clocks()))
 	if err != nil {
 		return nil, err
 	}

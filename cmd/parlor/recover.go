@@ -35,11 +35,11 @@ were taken out.`,
 		Example: "  parlor recover --data-dir /var/lib/parlor --yes-i-accept-data-loss",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			found, err := stopped.Inspect(dir, false)
-			if err != nil {
-				return err
-			}
 			if !accept {
+				found, err := stopped.Inspect(dir, false)
+				if err != nil {
+					return err
+				}
 				return &wrongUse{confirmRecovery(dir, found, keep)}
 			}
 			if save == "" {

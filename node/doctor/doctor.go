@@ -311,7 +311,7 @@ func (p Patient) certificates(now time.Time) (out []Finding) {
 			cert, err = firstCertificate(content)
 		}
 		if err != nil {
-			f.Status, f.Found, f.Advice = Fail, path+": "+err.Error(), "put the file back, or let the node join anew: parlor reset, parlor join"
+			f.Status, f.Found, f.Advice = Fail, path+": "+err.Error(), "put the file back; if not, the node makes itself another one when it starts"
 			out = append(out, f)
 			continue
 		}

@@ -99,24 +99,27 @@ func AwaitsState(dir string) bool {
 }
 
 // ReadIdentity reads what a data folder says of its member, in whatever state it is. The error
-// has the code NOTFORMED if it says nothing, DAMAGED or NEWER if that cannot be understood.
+// has the code NOTFORMED if there is no member, DAMAGED or NEWER if what it says is gone or not understood.
 func ReadIdentity(dir string) (Identity, error) {
 	var id Identity
 	b, err := os.ReadFile(filepath.Join(dir, IdentityFile))
+	const remedy = ": put that file back, or replace the node (parlor reset, parlor join); where there is no other, parlor recover --yes-i-accept-data-loss makes it anew"
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && holdsData(dir):
+		return id, fault.New(fault.Damaged, dir+" holds data but no "+IdentityFile+remedy)
 	case errors.Is(err, fs.ErrNotExist):
 		return id, fault.New(fault.NotFormed, dir+" is no node's folder yet: name another with --data-dir, or run parlor init or parlor join")
 	case err != nil:
 		return id, WithOwner(dir, fmt.Errorf("reading the member's identity: %w", err))
 	}
 	if err := json.Unmarshal(b, &id); err != nil {
-		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" is not readable: "+err.Error())
+		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" is not readable ("+err.Error()+")"+remedy)
 	}
 	if id.Format < 1 || id.Format > identityFormat {
 		return id, fault.New(fault.Newer, fmt.Sprintf("%s was written by a newer program (format %d): use that one", filepath.Join(dir, IdentityFile), id.Format))
 	}
 	if _, err := uuid.Parse(id.NodeID); err != nil {
-		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" has no valid node id")
+		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" has no valid node id"+remedy)
 	}
 	return id, nil
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/parlorchat/parlor/node/fault"
 )
@@ -22,12 +23,15 @@ func CheckVacant(dir string) error {
 	if e := (*fault.Error)(nil); !errors.As(err, &e) || e.Code != fault.NotFormed {
 		return err
 	}
-	for _, name := range []string{Log, Table} {
-		if _, err := os.Stat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return fault.New(fault.Damaged, dir+" holds data but no "+IdentityFile+": give an empty folder, or restore that file")
-		}
-	}
 	return nil
+}
+
+// holdsData says whether a folder has, or may have, a log or a table.
+func holdsData(dir string) bool {
+	return slices.ContainsFunc([]string{Log, Table}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 // Clear removes what an interrupted Init has left.

@@ -90,7 +90,8 @@ func (n *Node) resume(ctx context.Context) bool {
 		case ctx.Err() != nil || errors.Is(r.Err, command.ErrClosing):
 			return false
 		case r.Err != nil:
-			n.log.Warn("a new leader could not take up the time", "err", r.Err)
+			n.complaining("a new leader could not take up the time", r.Err)
+			n.housekeep(ctx) // it may be refused at once, and for long
 			continue
 		}
 		if err := r.Replies[0].Err(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -140,5 +141,25 @@ func TestTicksKeepUpWithWhatStandsBeforeThem(t *testing.T) {
 	s.lookOnce(t, s.newTickPay())
 	if most > first+inLine {
 		t.Errorf("%d keys waited to be removed at first, and %d later", first, most)
+	}
+}
+
+// A leader who is refused at once, as one is whose files are gone, does not spin.
+func TestALeaderWhoCannotResumePauses(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	m := g.members[0]
+	must(t, m.Close(t.Context()))
+	g.tune = func(o *Options) {
+		o.Tick, o.Resume, o.Timing.Housekeep = command.New("NOW"), command.New("NOW"), time.Hour
+	}
+	m = g.open(m.opt.Dir, "")
+	m.unlinked.Store(fault.New(fault.Damaged, "a file is gone"))
+	must(t, m.Start(t.Context()))
+	g.wait("it to try", func() bool { return m.metrics.refused.Get() > 0 })
+	must(t, m.WaitReady(t.Context()))
+	must(t, m.Close(t.Context()))
+	if tries := m.metrics.refused.Get(); tries > 20 {
+		t.Errorf("it was refused %d times", tries)
 	}
 }

@@ -21,6 +21,8 @@ const (
 	// aclChanges is a stream with an entry for each change, which tells all
 	// nodes to look.
 	aclChanges = "secret:acl-changes"
+	// aclRetry is after what time users that could not be read are read again.
+	aclRetry = 100 * time.Millisecond
 )
 
 // acl knows the users, as this node's state has them.
@@ -28,6 +30,9 @@ type acl struct {
 	users atomic.Pointer[map[string]*aclUser]
 	stale chan struct{} // capacity 1: the state may have changed
 	log   aclLog
+	// unread is why the users could not be read when that was tried last, as in quarantine. No client is let in
+	// meanwhile: they may be others by now, or not known at all.
+	unread atomic.Pointer[command.Error]
 
 	loading sync.Mutex
 	texts   map[string]string // what users was made of
@@ -57,22 +62,31 @@ func (s *Server) user(name string) *aclUser { return (*s.acl.users.Load())[name]
 func (s *Server) changed(touched []string) {
 	s.hub.touched(touched)
 	if touched == nil || slices.Contains(touched, aclChanges) {
-		select {
-		case s.acl.stale <- struct{}{}:
-		default:
-		}
+		s.acl.mayHaveChanged()
+	}
+}
+
+func (a *acl) mayHaveChanged() {
+	select {
+	case a.stale <- struct{}{}:
+	default:
 	}
 }
 
 // followACL reads the users again whenever they may have changed.
 func (s *Server) followACL() {
 	for {
+		var again <-chan time.Time
+		if s.acl.unread.Load() != nil {
+			again = time.After(aclRetry)
+		}
 		select {
 		case <-s.acl.stale:
-			s.loadACL(nil)
+		case <-again:
 		case <-s.stop:
 			return
 		}
+		s.loadACL(nil)
 	}
 }
 
@@ -103,7 +117,10 @@ func (s *Server) loadACL(self *session) {
 		return nil
 	})
 	if err != nil {
-		s.log.Error("reading the ACL users", "err", err)
+		if a.unread.Swap(storeError(err, command.ErrUnconfirmed)) == nil {
+			s.log.Error("no RESP client is let in until the ACL users can be read", "err", err)
+			a.mayHaveChanged() // followACL may not be who has tried
+		}
 		return
 	}
 	old := a.users.Load()
@@ -123,6 +140,7 @@ func (s *Server) loadACL(self *session) {
 	}
 	a.texts = texts
 	a.users.Store(&users)
+	a.unread.Store(nil)
 	for _, c := range s.clients() {
 		c.followUser(users, c == self)
 	}

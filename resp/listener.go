@@ -82,7 +82,9 @@ func (l *guardListener) refuse(conn net.Conn, text string) {
 
 // refusal says why a client must not come in; empty: it may.
 func (s *Server) refusal(conn net.Conn) string {
-	switch {
+	switch unread := s.acl.unread.Load(); {
+	case unread != nil:
+		return "-" + unread.Error() + "\r\n"
 	case !s.loopback && !isLocal(conn.RemoteAddr()) && !s.hasPasswords():
 		return deniedText
 	case s.stats.Clients.Load() >= s.live.maxClients.Load(), s.config.Crowded(conn):

@@ -44,7 +44,7 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(dir, name)))
 		must(t, folder.Copy(t.Context(), filepath.Join(night, name), filepath.Join(dir, name)))
 	}
-	const anew, reseed = "parlor cluster remove", "parlor cluster reseed"
+	const anew, away, reseed = "parlor cluster remove", " away; `parlor recover`", "parlor cluster reseed"
 	for name, c := range map[string]struct {
 		damage func(dir string)
 		says   string
@@ -52,6 +52,8 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		"the last file of the log is gone": {func(dir string) { must(t, os.Remove(slices.Max(files(dir)))) }, anew},
 		"an old file of the log is gone":   {func(dir string) { must(t, os.Remove(slices.Min(files(dir)))) }, anew},
 		"the log is an older one":          {func(dir string) { putBack(dir, folder.Log) }, anew},
+		"the log's record is empty":        {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 0)) }, away},
+		"the log's record is a stump":      {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 100)) }, away},
 		"the table is gone":                {func(dir string) { must(t, os.RemoveAll(filepath.Join(dir, folder.Table))) }, reseed},
 		"the table is an older one":        {func(dir string) { putBack(dir, folder.Table) }, reseed},
 	} {
@@ -69,9 +71,9 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 			}
 		}
 		_, err := ReseedStopped(t.Context(), o)
-		if c.says == anew { // what it has forgotten, no table brings back
+		if c.says != reseed { // what it has forgotten, no table brings back
 			wantCode(t, err, fault.Damaged)
-			if strings.HasPrefix(name, "an old file") {
+			if strings.HasPrefix(name, "an old file") || c.says == away {
 				must(t, os.Rename(filepath.Join(damaged, folder.Log), filepath.Join(damaged, "away")))
 			}
 			_, err = g.recoverAlone(damaged)

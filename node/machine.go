@@ -90,15 +90,16 @@ func (m *machine) openLog(n *Node) error {
 	}
 	storage.WriteInPlace(dir)
 	var err error
+	alone := ". If there is no other node: move " + dir + " away; `parlor recover` goes on with the table, which may lack the last minute"
 	if err = raftfsm.CheckLog(dir); err != nil {
-		return fault.New(fault.Damaged, err.Error())
+		return fault.New(fault.Damaged, err.Error()+alone)
 	}
 	switch err = raftfsm.MendLog(dir); {
 	case err == nil || n.opt.withoutLog && errors.Is(err, fs.ErrNotExist): // who recovers goes on with what is there
 	case errors.Is(err, fs.ErrNotExist):
 		return n.errForgotten(err.Error())
 	case errors.Is(err, raftfsm.ErrLogDamaged):
-		return fault.New(fault.Damaged, err.Error())
+		return fault.New(fault.Damaged, err.Error()+alone)
 	default:
 		return err
 	}

@@ -99,7 +99,7 @@ func readNumbers(path string, most int) ([]uint64, error) {
 	case err != nil:
 		return nil, fmt.Errorf("reading the numbers of the last starts: %w", err)
 	case len(b)%8 != 0 || len(b) == 0 || len(b) > 8*most:
-		return nil, fault.New(fault.Damaged, path+" is damaged")
+		return nil, fault.New(fault.Damaged, path+" is damaged: delete it, and start again")
 	}
 	var out []uint64
 	for ; len(b) > 0; b = b[8:] {

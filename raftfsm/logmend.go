@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft-wal/metadb"
@@ -44,7 +46,7 @@ func MendLog(dir string) (err error) {
 	}
 	meta := new(metadb.BoltMetaDB)
 	defer func() { err = errors.Join(err, meta.Close()) }()
-	state, err := meta.Load(dir)
+	state, err := loadMeta(meta, dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err
 	}
@@ -87,6 +89,23 @@ func MendLog(dir string) (err error) {
 	})
 	state.NextSegmentID++
 	return meta.CommitState(state)
+}
+
+// loadMeta reads the store's record. raft-wal trusts it, and panics if it is not as it was written.
+func loadMeta(meta *metadb.BoltMetaDB, dir string) (state types.PersistentState, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%v", p)
+		}
+		if err != nil && !errors.As(err, new(syscall.Errno)) { // what the system refuses is no damage
+			err = fmt.Errorf("%w: %s cannot be read: %w; remove this member's data and let it join again", ErrLogDamaged, filepath.Join(dir, metaFile), err)
+		}
+	}()
+	if state, err = meta.Load(dir); err == nil {
+		_, err = meta.GetStable(KeyTerm)
+	}
+	return state, err
 }
 
 // checkNew is for a folder without the store's record, which is on disk before the

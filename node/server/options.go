@@ -131,7 +131,7 @@ func keptAddresses(dir string) (kept addresses, err error) {
 		return kept, fmt.Errorf("reading the kept addresses: %w", err)
 	}
 	if err := json.Unmarshal(content, &kept); err != nil {
-		return kept, fmt.Errorf("reading %s: %w", filepath.Join(dir, folder.AddressFile), err)
+		return kept, fault.New(fault.Damaged, fmt.Sprintf("%s is not readable (%v): delete it, and give --http and --resp once more", filepath.Join(dir, folder.AddressFile), err))
 	}
 	return kept, nil
 }

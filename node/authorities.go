@@ -124,6 +124,9 @@ func (n *Node) authorities() (a authorities, ok bool, err error) {
 	return a, ok, err
 }
 
+// errNoAuthority: the first entries of every log have one, so this member has not carried them out.
+var errNoAuthority = fault.New(fault.NoLeader, "this node does not have the group's state yet, and so no certificate authority: wait until it is ready, or ask another one")
+
 // signing gives the authorities, of which one must be able to sign.
 func (n *Node) signing() (authorities, *pki.Authority, error) {
 	a, ok, err := n.authorities()
@@ -131,7 +134,7 @@ func (n *Node) signing() (authorities, *pki.Authority, error) {
 		return a, nil, err
 	}
 	if !ok {
-		return a, nil, fault.New(fault.Internal, "the group's state has no certificate authority")
+		return a, nil, errNoAuthority
 	}
 	if !n.fits(a) {
 		return a, nil, fault.New(fault.Internal, "the group's state has the authorities of another time; the leader is making new ones: try again")

@@ -11,14 +11,14 @@ import (
 // can answer a read in the time that a request has.
 
 // Stale says whether the others may know what this member will not hear of soon: it is in
-// quarantine, or has not been able to catch up for Timing.Propose. That shows at most half
+// quarantine, was removed, or has not been able to catch up for Timing.Propose. That shows at most half
 // of this time late. Who listens to it should go to another member.
-func (n *Node) Stale() bool { return n.stale.Load() || n.serves() != nil }
+func (n *Node) Stale() bool { return n.stale.Load() || n.admits() != nil }
 
 // KeepsUp returns nil when a majority has answered, and this member has carried out what the leader had by then. Other
 // than ReadIndex it does not wait for an entry that the leader waits for as well: no other member would serve better.
 func (n *Node) KeepsUp(ctx context.Context) error {
-	if err := n.serves(); err != nil {
+	if err := n.admits(); err != nil {
 		return err
 	}
 	if _, sole := n.soleReadIndex(); sole {

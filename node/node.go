@@ -479,7 +479,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		if n.ctx.Err() != nil {
 			return command.ErrClosing
 		}
-		if lifted := n.quarantined.change(); n.Quarantined() != nil {
+		if lifted := n.quarantined.change(); n.admits() != nil {
 			select {
 			case <-lifted:
 			case <-ctx.Done():

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/transport"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // ask has a member of the group carry an operation out.
@@ -229,4 +231,20 @@ func TestTheLastMemberThatIsUsedIsNotDrained(t *testing.T) {
 	if only.isMarked(drainingKey, only.NodeID()) {
 		t.Error("the refused drain changed something")
 	}
+}
+
+// The machine of a member that was removed is forgotten, and runs on.
+func TestARemovedMemberServesNobody(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, nil)
+	leader, m := g.members[g.leader()], g.members[g.follower()]
+	g.do(m, "SET", "session", "valid")
+	must(t, leader.Remove(t.Context(), m.NodeID(), true))
+	read := func() error { return m.View(func(*keyspace.Tx) error { return nil }) }
+	g.wait("it to hear of it", func() bool { return read() != nil })
+	wantCode(t, read(), fault.Removed)
+	_, err := try(t.Context(), m, "SET", "x", "1")
+	wantCode(t, err, fault.Removed)
+	_, err = m.Backup(t.Context(), io.Discard, BackupOptions{Stale: true})
+	must(t, err)
 }

@@ -19,7 +19,7 @@ func (n *Node) Propose(ctx context.Context, reqs []command.Request) []command.Re
 		return nil
 	}
 	deadline := time.Now().Add(n.opt.Timing.Propose)
-	if err := cmp.Or(n.serves(), n.Unlinked()); err != nil {
+	if err := cmp.Or(n.admits(), n.Unlinked()); err != nil {
 		return n.refuse(reqs, err)
 	}
 	if len(n.Alarms()) > 0 {
@@ -37,7 +37,7 @@ func (n *Node) Propose(ctx context.Context, reqs []command.Request) []command.Re
 // whose results came at the same time have been told as well. Nothing of the requests
 // is looked at once done is called.
 func (n *Node) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) (giveUp func()) {
-	if len(reqs) == 0 || n.serves() != nil || n.Unlinked() != nil || len(n.Alarms()) > 0 || n.overloaded() {
+	if len(reqs) == 0 || n.admits() != nil || n.Unlinked() != nil || len(n.Alarms()) > 0 || n.overloaded() {
 		return nil
 	}
 	started := time.Now()

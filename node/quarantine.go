@@ -146,7 +146,18 @@ func (n *Node) release() error {
 // Quarantined says why this member serves nobody; nil if it serves.
 func (n *Node) Quarantined() *Quarantine { return n.quarantined.get() }
 
-// serves refuses clients while the member is in quarantine.
+// admits refuses clients in quarantine, and for good once the group has said that this member was removed:
+// what it has is out of date, sessions and passwords too. An operator can still take a backup of that.
+func (n *Node) admits() error {
+	if n.expelled.Load() {
+		return errExpelled
+	}
+	return n.serves()
+}
+
+var errExpelled error = refused{fault.New(fault.Removed, "this node was removed from the group, and serves nobody: use another one")}
+
+// serves refuses everybody while the member is in quarantine.
 func (n *Node) serves() error {
 	if q := n.quarantined.get(); q != nil {
 		return q.refusal()

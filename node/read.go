@@ -14,7 +14,7 @@ import (
 // fails with an error that is command.ErrNoLeader, and says that it is about a
 // read, if no majority answers in time.
 func (n *Node) ReadIndex(ctx context.Context) error {
-	if err := n.serves(); err != nil {
+	if err := n.admits(); err != nil {
 		return err
 	}
 	n.metrics.readIndexes.Inc()
@@ -30,7 +30,7 @@ func (n *Node) ReadIndex(ctx context.Context) error {
 
 // Current says whether ReadIndex would return at once.
 func (n *Node) Current() bool {
-	if n.serves() != nil {
+	if n.admits() != nil {
 		return false
 	}
 	index, ok := n.soleReadIndex()
@@ -42,7 +42,7 @@ func (n *Node) Current() bool {
 // longer than about limit. giveUp has it called at once; it is nil, and nothing
 // was done, if this member does not serve. after is called as by Submit.
 func (n *Node) CatchUp(limit time.Duration, done func(error), after func()) (giveUp func()) {
-	if n.serves() != nil {
+	if n.admits() != nil {
 		return nil
 	}
 	n.metrics.readIndexes.Inc()
@@ -60,7 +60,7 @@ func (n *Node) CatchUp(limit time.Duration, done func(error), after func()) (giv
 // View calls fn with the keys as they are on this member now. Writes wait for
 // fn: it must take microseconds, and neither block nor call the node.
 func (n *Node) View(fn func(tx *keyspace.Tx) error) error {
-	if err := n.serves(); err != nil {
+	if err := n.admits(); err != nil {
 		return err
 	}
 	promised := n.applied.index.Load()
@@ -109,7 +109,7 @@ func (n *Node) WalkInLine(await storage.AwaitSeat, fn func(tx *keyspace.Tx) erro
 func (n *Node) walker(fn func(tx *keyspace.Tx) error) func(storage.Reader, storage.State) error {
 	promised := n.applied.index.Load() // before: what is written from now on is not seen
 	return func(rows storage.Reader, st storage.State) error {
-		if err := n.serves(); err != nil {
+		if err := n.admits(); err != nil {
 			return err
 		}
 		if st.Index < promised {

@@ -55,6 +55,9 @@ var (
 // after that, the group may have either state, and Restore can be called again.
 // Requests that are under way are carried out after it, or fail with UNKNOWN.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Restored, error) {
+	if err := n.Unlinked(); err != nil {
+		return Restored{}, err
+	}
 	if !n.restoring.TryLock() {
 		return Restored{}, fault.New(fault.Busy, "another restore is under way on this member")
 	}

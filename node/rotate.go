@@ -305,7 +305,7 @@ func (n *Node) Certificates(ctx context.Context) (Certificates, error) {
 		return Certificates{}, err
 	}
 	if !ok {
-		return Certificates{}, fault.New(fault.Internal, "the group's state has no certificate authority")
+		return Certificates{}, errNoAuthority
 	}
 	out := Certificates{Revision: a.Revision, Stage: a.stage(), Members: n.memberCerts(ctx), Without: a.Without}
 	certs, err := pki.ParseCertificates(a.certs())

@@ -30,7 +30,7 @@ func (n *Node) loseFile(mishap string) {
 		return
 	}
 	why := fault.New(fault.Damaged, what+", so it takes no more writes. Run `parlor backup` before you stop it "+
-		"(if the data folder is gone, make an empty one first); then restore the backup, or, if the file was only moved, move it back and start it again")
+		"(if the data folder is gone, make an empty one first); then restore the backup into an empty folder, or, if the file was only moved, move it back and start it again")
 	n.unlinked.Store(why)
 	n.log.Error("a file of this node is gone", "err", why)
 }

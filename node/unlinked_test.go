@@ -61,6 +61,10 @@ func TestTheOnlyMemberOutlivesItsFiles(t *testing.T) {
 		if got := get(t, m, "k"); got != "kept" {
 			t.Errorf("it has %q", got)
 		}
+		_, err = m.Restore(t.Context(), strings.NewReader("into files that are gone"), RestoreOptions{})
+		if err == nil || !strings.Contains(err.Error(), files[0]) {
+			t.Errorf("a restore is answered %v", err)
+		}
 		backup, err := m.startBackup(t.Context(), BackupOptions{})
 		must(t, err)
 		backup.stream.Close()

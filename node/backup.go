@@ -68,6 +68,9 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 			return nil, err
 		}
 	}
+	if n.Applied() == 0 {
+		return nil, fault.New(fault.NoLeader, "this node has nothing of the group's state yet, so its backup would be empty: ask another one")
+	}
 	if n.Unlinked() != nil { // a checkpoint needs a place for its journal
 		if err := storage.MakeDir(filepath.Join(n.opt.Dir, folder.Table)); err != nil {
 			return nil, fmt.Errorf("making the table's folder again: %w", err)

@@ -399,3 +399,14 @@ func TestANodeThatEndsDuringABackupIsNotTakenForDamaged(t *testing.T) {
 	_, _, err := NewAdmin(m.opt.Dir).Backup(t.Context(), killer{sync.OnceFunc(func() { g.kill(0) })}, BackupOptions{Rate: 1000})
 	wantCode(t, err, fault.Unreachable)
 }
+
+func TestAMemberWithoutStateGivesNoBackup(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	dir := filepath.Join(t.TempDir(), "new")
+	_, err := Join(t.Context(), g.newcomer(dir), g.members[0].Cluster(), g.token)
+	must(t, err)
+	g.kill(0)
+	_, err = g.start(dir).Backup(t.Context(), io.Discard, BackupOptions{Stale: true})
+	wantCode(t, err, fault.NoLeader)
+}

@@ -94,7 +94,30 @@ func (s *Server) gate(ctx *fasthttp.RequestCtx, who access) (*call, error) {
 		}
 		return nil, err
 	}
-	return c, s.limit(c)
+	if err := s.limit(c); err != nil || c.agent == nil || ctx.IsGet() || !s.mayBeFarBehind() {
+		return c, err
+	}
+	// What he asks for would be carried out when the node has caught up, and knows that his session has long ended.
+	if err := s.catchUpToWrite(s.base); err != nil {
+		return nil, err
+	}
+	return c, s.authenticate(ctx, c, who)
+}
+
+// mayBeFarBehind says whether this node has only just started, or is stale.
+func (s *Server) mayBeFarBehind() bool {
+	return s.cfg.Ready != nil && s.cfg.Ready() != nil || s.cfg.Stale != nil && s.cfg.Stale()
+}
+
+// catchUpToWrite waits for this node to be current, for as long as a write would.
+func (s *Server) catchUpToWrite(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeWait)
+	defer cancel()
+	err := s.node.ReadIndex(ctx)
+	if errors.Is(err, command.ErrUnconfirmed) { // said of a read
+		return command.ErrNoLeader
+	}
+	return err
 }
 
 // limit holds the caller to his rate.

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -74,5 +75,28 @@ func TestReadyzTellsWhatIsMissing(t *testing.T) {
 	got := ask("?verbose")
 	if text := string(got.body); got.status != 503 || !strings.HasPrefix(text, "[-] takes clients: ") || !strings.Contains(text, "[+] a majority answers") {
 		t.Errorf("a drained node says %d %q", got.status, text)
+	}
+}
+
+// TestANodeThatWasAwayTakesNoWriteOfAnEndedSession: it knows neither that the session has ended, nor of the new password.
+func TestANodeThatWasAwayTakesNoWriteOfAnEndedSession(t *testing.T) {
+	t.Parallel()
+	for name, away := range map[string]func(*api.Config){
+		"it is stale":    func(c *api.Config) { c.Stale = func() bool { return true } },
+		"it is starting": func(c *api.Config) { c.Ready = func() error { return errors.New("this node is starting") } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 2)
+			w.serve(w.group.members[1], away)
+			alice, thief := w.login("alice"), w.login("alice")
+			thief.at(2).do("PUT", "/v1/me/status", object{"status": "away"}).ok()
+			w.group.members[1].pause()
+			thief.do("POST", "/v1/logout", nil).ok()
+			thief.at(2).do("PUT", "/v1/me/status", object{"status": "online"}).fails(401, "unauthorized")
+
+			w.group.members[1].pause()
+			alice.do("PUT", "/v1/me/password", object{"old": password, "new": "another long password"}).ok()
+			w.stranger().at(2).do("POST", "/v1/login", object{"login": "alice", "password": password}).fails(401, "unauthorized")
+		})
 	}
 }

@@ -48,6 +48,9 @@ func (s *Server) login(ctx context.Context, c *call, in *loginInput) (*reply[log
 	if err := s.limits.login.check(in.Body.Login+"\x00"+c.addr.String(), now); err != nil {
 		return nil, err
 	}
+	if err := s.catchUpToWrite(ctx); err != nil { // or the password of before would do here
+		return nil, err
+	}
 	credentials, err := s.credentials(ctx, in.Body.Login)
 	if err != nil {
 		return nil, err

@@ -32,7 +32,8 @@ type acl struct {
 	log   aclLog
 	// unread is why the users could not be read when that was tried last, as in quarantine. No client is let in
 	// meanwhile: they may be others by now, or not known at all.
-	unread atomic.Pointer[command.Error]
+	unread  atomic.Pointer[command.Error]
+	doubted atomic.Bool // acl_doubt.go
 
 	loading sync.Mutex
 	texts   map[string]string // what users was made of

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -482,15 +483,15 @@ func TestTimeToLogInBeginsAnewAfterReset(t *testing.T) {
 // lateStore lets who looks first whether there is something wait until the test says so.
 type lateStore struct {
 	*fakeStore
-	first          sync.Once
+	late           atomic.Bool // the next one is
 	begun, release chan struct{}
 }
 
 func (s *lateStore) Current() bool {
-	s.first.Do(func() {
+	if s.late.Swap(false) {
 		close(s.begun)
 		<-s.release
-	})
+	}
 	return s.fakeStore.Current()
 }
 
@@ -502,6 +503,7 @@ func TestRightsAreTakenAsAWaitBegins(t *testing.T) {
 	admin, c := dial(t, srv.Addr()), dial(t, srv.Addr())
 	admin.want("+OK", "ACL", "SETUSER", "bob", "on", ">pw", "~jobs", "+@all")
 	c.want("+OK", "AUTH", "bob", "pw")
+	store.late.Store(true)
 	c.write(frame("BLPOP", "jobs", "0"))
 	<-store.begun
 	admin.want("+OK", "ACL", "SETUSER", "bob", "resetkeys")

@@ -316,6 +316,9 @@ func (s *Server) isLed() bool {
 // look tries once the group has answered. Null: there is nothing yet.
 func (b *blockedCall) look(err error) (reply command.Reply) {
 	b.asked = nil
+	if err == nil && !b.s.localReads && b.s.server.acl.doubted.Load() {
+		err = b.s.readIndex()
+	}
 	if err == nil {
 		reply = b.try(!b.looked)
 	} else if reply = command.Fail(notCaughtUp(err, b.e.spec.Is(command.Write))); !b.looked {

@@ -172,7 +172,7 @@ func (s *session) way(batch [][][]byte) way {
 	switch {
 	case all == wayWrite && srv.tracking.some.Load():
 		return wayAny
-	case all != wayBrief && s.onlyListens():
+	case all != wayBrief && (s.onlyListens() || srv.acl.doubted.Load()):
 		return wayAny
 	}
 	return all

@@ -17,7 +17,7 @@ import (
 func TestPipelineIsProposedTogether(t *testing.T) {
 	store := newFakeStore(domainSpecs()...)
 	srv := startServer(t, Config{}, store)
-	c := dial(t, srv.Addr())
+	c, atStart := dial(t, srv.Addr()), store.readIndexes
 	c.write(frame("SET", "a", "1") + frame("SET", "b", "2") + frame("NOSUCH") + frame("AGENT.CREATE", "x", "short") + frame("INCR", "a") +
 		frame("GET", "a") + frame("GET", "b") + frame("SET", "c", "3") + frame("PING"))
 	var replies []string
@@ -35,8 +35,8 @@ func TestPipelineIsProposedTogether(t *testing.T) {
 	if got := fmt.Sprint(sizes); got != "[4]" {
 		t.Errorf("the writes were proposed in groups of %s, want all four at once", got)
 	}
-	if store.readIndexes != 0 {
-		t.Errorf("reads after a write of the same pipeline asked the group %d times, and need not", store.readIndexes)
+	if asked := store.readIndexes - atStart; asked != 0 {
+		t.Errorf("reads after a write of the same pipeline asked the group %d times, and need not", asked)
 	}
 }
 

@@ -345,19 +345,22 @@ func (s *session) readIndex() error {
 	if s.leaderless {
 		return command.ErrUnconfirmed
 	}
-	began := s.server.stopwatch()
+	began, doubted := s.server.stopwatch(), s.server.acl.doubted.Load()
 	err := s.server.store.ReadIndex(s.server.requests.context())
 	s.noteWait(began, err)
+	if err == nil && doubted {
+		return s.settleDoubt()
+	}
 	return err
 }
 
 func (s *session) propose(reqs []command.Request) []command.Result { return s.proposeThen(reqs, nil) }
 
 func (s *session) proposeThen(reqs []command.Request, taken func()) []command.Result {
-	if s.leaderless {
+	if err := s.mayPropose(); err != nil {
 		results := make([]command.Result, len(reqs))
 		for i := range results {
-			results[i].Err = command.ErrNoLeader
+			results[i].Err = err
 		}
 		return results
 	}

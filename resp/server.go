@@ -128,6 +128,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.implied = impliedDefault(config.Password)
 	s.implied.compile(s.catalog)
 	s.unwatch = store.Watch(s.changed)
+	s.acl.doubted.Store(!store.Current())
 	s.loadACL(nil)
 	s.conns.Go(s.followACL)
 	s.conns.Go(s.keepHouse)

@@ -17,6 +17,7 @@ func (s *Server) watchGroup(now time.Time) {
 	if !stale {
 		return
 	}
+	s.acl.doubted.Store(true)
 	s.hub.touched(nil) // they look, and find that they wait in vain
 	if now.Sub(s.sentAway) >= s.config.RequestTimeout {
 		s.sentAway = now

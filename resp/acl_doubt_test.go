@@ -1,0 +1,65 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+)
+
+// A node is down while users are deleted or restricted. They log in there before it has caught up, and get nothing done.
+func TestUsersOfANodeThatHasBeenAway(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ change, sends string }{
+		"deleted, writes":     {"DELUSER old", "SET k evil"},
+		"deleted, reads":      {"DELUSER old", "GET k"},
+		"restricted, writes":  {"SETUSER old -set", "SET k evil"},
+		"restricted, reads":   {"SETUSER old -get", "GET k"},
+		"restricted, waits":   {"SETUSER old -xread", "XREAD BLOCK 0 STREAMS s 0"},
+		"restricted, pipes":   {"SETUSER old -set", "STRLEN k\r\nSET k evil"},
+		"restricted, commits": {"SETUSER old -set", "MULTI\r\nSET k evil\r\nEXEC"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			group := newFakeStore()
+			admin := dial(t, startServer(t, Config{}, group).Addr())
+			admin.want("+OK", "ACL", "SETUSER", "old", "on", ">pw", "~*", "+@all")
+			admin.want("+OK", "SET", "k", "secret")
+			admin.do("XADD", "s", "*", "f", "secret")
+			away := &awayStore{fakeStore: group}
+			old := dial(t, startServer(t, Config{}, away).Addr())
+			admin.do(append([]string{"ACL"}, strings.Fields(c.change)...)...)
+
+			old.want("+OK", "AUTH", "old", "pw")
+			old.write(c.sends + "\r\nQUIT\r\n")
+			if rest, _ := old.r.ReadString(0); strings.Contains(rest, "secret") {
+				t.Errorf("he is told %q", rest)
+			}
+			admin.want(`"secret"`, "GET", "k")
+		})
+	}
+}
+
+// awayStore is of a node that has just started: it is not current, and has told nobody of changes yet.
+type awayStore struct{ *fakeStore }
+
+func (*awayStore) Current() bool                        { return false }
+func (*awayStore) Watch(func([]string)) (cancel func()) { return func() {} }
+
+// The same at a node that was cut off, and for a user who has been connected all the time.
+func TestUsersOfANodeThatWasStale(t *testing.T) {
+	t.Parallel()
+	group := newFakeStore()
+	admin := dial(t, startServer(t, Config{}, group).Addr())
+	admin.want("+OK", "ACL", "SETUSER", "old", "on", ">pw", "~*", "+@all")
+	srv := startServer(t, Config{}, &awayStore{fakeStore: group})
+	old := dial(t, srv.Addr())
+	old.want("+OK", "AUTH", "old", "pw")
+	old.want("+OK", "SET", "k", "allowed")
+
+	admin.want(":1", "ACL", "DELUSER", "old")
+	group.stale.Store(true)
+	waitFor(t, "the node to doubt", srv.acl.doubted.Load)
+	group.stale.Store(false)
+	old.write(frame("SET", "k", "evil"))
+	old.wantClosed()
+	admin.want(`"allowed"`, "GET", "k")
+}

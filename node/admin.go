@@ -151,7 +151,6 @@ func AnswerAdmin(w http.ResponseWriter, out any, err error) {
 	_ = json.NewEncoder(w).Encode(out) // who has gone does not need it
 }
 
-// serveAdmin serves until ctx ends.
 // serveAdmin serves until ctx ends, on another socket if somebody removes this one.
 func (n *Node) serveAdmin(ctx context.Context, ln net.Listener) {
 	srv := &http.Server{Handler: n.adminHandler(), ReadHeaderTimeout: 5 * time.Second}

@@ -235,7 +235,7 @@ func (n *Node) answering(ctx context.Context, ids []raft.ServerID) map[raft.Serv
 	for _, id := range ids {
 		go func() {
 			st := n.stateOf(ctx, string(id))
-			answers <- answer{id, st != nil && st.Arriving == nil && st.Refused == "" && !st.Stale}
+			answers <- answer{id, st != nil && st.standsIn()}
 		}()
 	}
 	alive := map[raft.ServerID]bool{}

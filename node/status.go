@@ -89,7 +89,8 @@ type Member struct {
 	// Unreached are the ids of voters that answer here, and not there. It is asked only if that matters for FailureTolerance.
 	Unreached []string `json:"unreached,omitempty"`
 
-	levels command.LevelRange // that its program supports
+	levels   command.LevelRange // that its program supports
+	standsIn bool               // see memberState
 }
 
 // Arrival is how far a table has come, in bytes.
@@ -221,7 +222,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 		asking.Go(func() {
 			if st := n.stateOf(ctx, m.ID); st != nil {
 				m.Reachable, m.Applied, m.StateHash, m.Quarantine = true, st.Applied, st.StateHash, st.Quarantine
-				m.Version, m.levels = cmp.Or(st.Version, m.Version), st.Levels
+				m.Version, m.levels, m.standsIn = cmp.Or(st.Version, m.Version), st.Levels, st.standsIn()
 				m.Term, m.Last, m.Commit, m.Stale = st.Term, st.LastIndex, st.Commit, st.Stale
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
 				m.TableBytes, m.Refused, m.Arriving, m.LongEntry = st.TableBytes, st.Refused, st.Arriving, st.LongEntry

@@ -13,12 +13,15 @@ import (
 // callUnreached asks a member for the ids of the other voters that do not answer it.
 const callUnreached = "unreached"
 
+// standsIn says whether a member would do its part at once if another one failed.
+func (st *memberState) standsIn() bool { return st.Arriving == nil && st.Refused == "" && !st.Stale }
+
 // failureTolerance is how many voters may fail. Unless that is none anyway, it asks the others whom
 // they do not reach, and notes it.
 func (n *Node) failureTolerance(ctx context.Context, s *Status) int {
 	var fit []*Member
 	for i, m := range s.Members {
-		if m.Voter && m.Reachable && m.Refused == "" && m.Arriving == nil && !m.Stale {
+		if m.Voter && m.standsIn {
 			fit = append(fit, &s.Members[i])
 		}
 	}

@@ -20,10 +20,10 @@ func CheckVacant(dir string) error {
 		}
 		return nil // an Init that was interrupted
 	}
-	if e := (*fault.Error)(nil); !errors.As(err, &e) || e.Code != fault.NotFormed {
-		return err
+	if e := (*fault.Error)(nil); errors.As(err, &e) && e.Code == fault.NotFormed {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // holdsData says whether a folder has, or may have, a log or a table.

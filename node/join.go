@@ -245,9 +245,12 @@ func (r joinRequest) checkReachable(local, remote net.Addr) error {
 	if from == nil || to == nil || to.IP.IsLoopback() || to.IP.Equal(from.IP) {
 		return nil
 	}
+	if r.hidden != nil {
+		return fault.New(fault.Invalid, r.hidden.Error())
+	}
 	host, port, _ := net.SplitHostPort(r.cluster)
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		return r.hidden
+		return nil
 	}
 	return fault.New(fault.Invalid, fmt.Sprintf("cluster address %s is one that only this machine itself reaches, and the group is on another one, at %s: give one that the other nodes reach, such as --cluster %s", r.cluster, to, net.JoinHostPort(from.IP.String(), port)))
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"net"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,7 @@ func TestAMemberThatNobodyReachesDoesNotJoin(t *testing.T) {
 			t.Errorf("%s, joining from %s at %s: %v", c.cluster, c.from, c.to, err)
 		}
 	}
-	byName := joinRequest{cluster: "node2:7400", hidden: fault.New(fault.Invalid, "it stands for 127.0.1.1")}
+	byName := joinRequest{cluster: "node2:7400", hidden: errors.New("it stands for 127.0.1.1")}
 	wantCode(t, byName.checkReachable(addr("10.0.0.2"), addr("10.0.0.1")), fault.Invalid)
 	must(t, byName.checkReachable(addr("127.0.0.1"), addr("127.0.0.1")))
 }

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/parlorchat/parlor/node/fault"
 )
 
 // lookupPatience is how long who dials waits for a name that has been resolved before.
@@ -179,5 +177,5 @@ func (n *Names) CheckName(ctx context.Context, addr string) error {
 	if err != nil || !ips[0].IsLoopback() {
 		return nil // what is not resolved, who listens finds out
 	}
-	return fault.New(fault.Invalid, fmt.Sprintf("on this machine %s stands for %s, where no other one reaches it: give --cluster-listen 0.0.0.0:%s, or correct /etc/hosts", name, ips[0], port))
+	return fmt.Errorf("on this machine %s stands for %s, where no other one reaches it: give --cluster-listen 0.0.0.0:%s, or correct /etc/hosts", name, ips[0], port)
 }

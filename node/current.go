@@ -28,7 +28,11 @@ func (n *Node) KeepsUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return n.WaitApplied(ctx, min(index, n.leaderApplied.Load()))
+	index = min(index, n.leaderApplied.Load())
+	if e := n.LongEntry(); e != nil && e.Index > index { // Applied does not tell of those before it in the same batch
+		return nil
+	}
+	return n.WaitApplied(ctx, index)
 }
 
 // keepingUp finds out until ctx ends. It is how the member knows the group's time, too:

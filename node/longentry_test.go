@@ -129,3 +129,18 @@ func TestMembersInALongEntryElectALeader(t *testing.T) {
 	})
 	m.finish()
 }
+
+// A member that was away carries the entries before the long one out in the same batch, and says of none that it is done.
+func TestAMemberThatHasComeToTheLongEntryKeepsUp(t *testing.T) {
+	t.Parallel()
+	m := formMill(t)
+	f := m.follower()
+	late := m.members[f]
+	m.kill(f)
+	m.do(m.members[m.leader()], "SET", "sack", "corn")
+	m.grind(m.others(nil)...)
+	m.held.Store(late.opt.Name, true)
+	m.restart(f, late.opt.Dir)
+	m.wait("it to be as good as any", func() bool { return briefly(t, m.members[f].KeepsUp) == nil })
+	m.finish()
+}

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Mishap says what somebody else has done to a file that is open, and of which was is from its opening:
+// Mishap says what somebody else has done to an open file since was, its state when it was opened:
 // "was removed or moved", "was replaced by another file", "was cut short"; "" if nothing
 // of the kind, or if that cannot be told. Such a file takes writes and syncs as before, and
 // what was written is gone with the process.

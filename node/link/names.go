@@ -135,7 +135,7 @@ func (n *Names) Listen(ctx context.Context, addr string) (net.Listener, error) {
 
 // Connect makes a bare TCP connection to a member's port. Of the addresses of a name
 // all are tried at once; if none takes it, the error is those of all.
-func (n *Names) Connect(ctx context.Context, addr string) (conn net.Conn, err error) {
+func (n *Names) Connect(ctx context.Context, addr string) (net.Conn, error) {
 	var d net.Dialer
 	name, port := hostName(addr)
 	if name == "" {

@@ -349,8 +349,8 @@ func (s *server) warnings() (list []string) {
 	for _, a := range s.member.Alarms() {
 		list = append(list, fmt.Sprintf("since %s only what makes room is stored, for node %.8s is short of it: see parlor status", a.Since.Format(time.RFC3339), a.Member))
 	}
-	if e := s.member.LongEntry(); e != nil {
-		list = append(list, "this node "+e.String())
+	if by := s.heldUp(); by != "" {
+		list = append(list, by)
 	}
 	return list
 }

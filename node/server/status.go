@@ -25,7 +25,7 @@ func (s *server) respStatus() resp.Status {
 	return out
 }
 
-// heldUp is resp.Config.HeldUp.
+// heldUp says, for INFO and /readyz, which entry keeps this member's readers waiting; "": none does.
 func (s *server) heldUp() string {
 	if e := s.member.LongEntry(); e != nil {
 		return "this node " + e.String()

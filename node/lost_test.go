@@ -1,6 +1,8 @@
 package node
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/stopped"
 )
 
 // Somebody makes room in a stopped member's folder, or puts files of last night back.
@@ -44,7 +47,7 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(dir, name)))
 		must(t, folder.Copy(t.Context(), filepath.Join(night, name), filepath.Join(dir, name)))
 	}
-	const anew, away, reseed = "parlor cluster remove", " away; `parlor recover`", "parlor cluster reseed"
+	const anew, reseed = "parlor cluster remove", "parlor cluster reseed"
 	for name, c := range map[string]struct {
 		damage func(dir string)
 		says   string
@@ -52,8 +55,8 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		"the last file of the log is gone": {func(dir string) { must(t, os.Remove(slices.Max(files(dir)))) }, anew},
 		"an old file of the log is gone":   {func(dir string) { must(t, os.Remove(slices.Min(files(dir)))) }, anew},
 		"the log is an older one":          {func(dir string) { putBack(dir, folder.Log) }, anew},
-		"the log's record is empty":        {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 0)) }, away},
-		"the log's record is a stump":      {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 100)) }, away},
+		"the log's record is empty":        {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 0)) }, anew},
+		"the log's record is a stump":      {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 100)) }, anew},
 		"the table is gone":                {func(dir string) { must(t, os.RemoveAll(filepath.Join(dir, folder.Table))) }, reseed},
 		"the table is an older one":        {func(dir string) { putBack(dir, folder.Table) }, reseed},
 	} {
@@ -73,9 +76,6 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		_, err := ReseedStopped(t.Context(), o)
 		if c.says != reseed { // what it has forgotten, no table brings back
 			wantCode(t, err, fault.Damaged)
-			if strings.HasPrefix(name, "an old file") || c.says == away {
-				must(t, os.Rename(filepath.Join(damaged, folder.Log), filepath.Join(damaged, "away")))
-			}
 			_, err = g.recoverAlone(damaged)
 		}
 		must(t, err)
@@ -88,5 +88,64 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 	must(t, g.members[f].WaitReady(t.Context()))
 	if got := get(t, g.members[f], "x"); got != "acknowledged" {
 		t.Errorf("with all its files, the member has %q", got)
+	}
+}
+
+// A node that is alone has the writes since its last checkpoint in its log and nowhere else. Its operator checks
+// the folder, is told what the start tells him, and recovers.
+func TestALoneMemberWhoseLogIsDamagedKeepsWhatIsWhole(t *testing.T) {
+	t.Parallel()
+	const writes = 20
+	g := form(t, 1, func(o *Options) { o.Limits.SegmentBytes = 64 << 10 })
+	dir := g.members[0].opt.Dir
+	g.members[0].checkpoint()
+	for i := range writes {
+		g.do(g.members[0], "SET", "x", fmt.Sprintf("write %02d%s", i+1, strings.Repeat(".", 4<<10)))
+	}
+	g.kill(0)
+	// change replaces bytes in the files of the log.
+	change := func(old, changed string) func(string) {
+		return func(log string) {
+			files, err := filepath.Glob(filepath.Join(log, "*"))
+			must(t, err)
+			for _, file := range files {
+				b, err := os.ReadFile(file)
+				must(t, err)
+				must(t, os.WriteFile(file, bytes.ReplaceAll(b, []byte(old), []byte(changed)), 0o600))
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		damage func(log string)
+		starts bool // and ends when it comes to the entry
+		left   int  // writes
+	}{
+		"the record is gone":            {damage: func(log string) { must(t, os.Remove(filepath.Join(log, "wal-meta.db"))) }, left: writes},
+		"the record names another file": {damage: change(`"ID":1,`, `"ID":3,`), left: writes},
+		"the record lacks all files":    {damage: change(`"Segments"`, `"Segmdnts"`), left: writes},
+		"the last file has rotted":      {damage: change("write 18", "write 08"), left: 17},
+		"a full file has rotted":        {damage: change("write 05", "write 04"), left: 4, starts: true},
+	} {
+		damaged := copyOf(t, dir)
+		c.damage(filepath.Join(damaged, folder.Log))
+		o := g.options(damaged)
+		o.Cluster = ""
+		if r, err := stopped.CheckStorage(damaged, nil); err != nil || len(r.Damage) != 1 {
+			t.Errorf("%s, and a check finds %q, %v", name, r.Damage, err)
+		}
+		if !c.starts {
+			_, err := Open(o)
+			wantCode(t, err, fault.Damaged)
+			_, err = stopped.DumpLog(damaged, stopped.DumpOptions{}, func(stopped.DumpedEntry) error { return nil })
+			wantCode(t, err, fault.Damaged)
+		}
+		r, err := g.recoverAlone(damaged)
+		must(t, err)
+		g.restart(0, damaged)
+		must(t, g.members[0].WaitReady(t.Context()))
+		if got := get(t, g.members[0], "x"); !strings.HasPrefix(got, fmt.Sprintf("write %02d", c.left)) || r.Damage == "" {
+			t.Errorf("%s: a recovery tells of %q and leaves %.8q", name, r.Damage, got)
+		}
+		g.kill(0)
 	}
 }

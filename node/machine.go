@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"runtime/debug"
 	"time"
@@ -89,18 +88,8 @@ func (m *machine) openLog(n *Node) error {
 		return fmt.Errorf("making the folder of the log: %w", err)
 	}
 	storage.WriteInPlace(dir)
-	var err error
-	alone := ". If there is no other node: move " + dir + " away; `parlor recover` goes on with the table, which may lack the last minute"
-	if err = raftfsm.CheckLog(dir); err != nil {
-		return fault.New(fault.Damaged, err.Error()+alone)
-	}
-	switch err = raftfsm.MendLog(dir); {
-	case err == nil || n.opt.withoutLog && errors.Is(err, fs.ErrNotExist): // who recovers goes on with what is there
-	case errors.Is(err, fs.ErrNotExist):
-		return n.errForgotten(err.Error())
-	case errors.Is(err, raftfsm.ErrLogDamaged):
-		return fault.New(fault.Damaged, err.Error()+alone)
-	default:
+	err := m.mendLog(n, dir)
+	if err != nil {
 		return err
 	}
 	if m.logFiles, err = raftfsm.NewLogFiles(dir, n.opt.Limits.SegmentBytes); err != nil {
@@ -118,7 +107,7 @@ func (m *machine) openLog(n *Node) error {
 		return fmt.Errorf("reading whose log it is: %w", err)
 	}
 	switch _, at := m.db.Checkpointed(); {
-	case string(of) == n.id.ClusterID && n.opt.withoutLog:
+	case string(of) == n.id.ClusterID && n.opt.recovering != nil:
 		return nil
 	case string(of) == n.id.ClusterID:
 		if err = raftfsm.CheckReach(m.db, m.files, n.id.StartsAt); errors.Is(err, raftfsm.ErrLogDamaged) {
@@ -129,10 +118,27 @@ func (m *machine) openLog(n *Node) error {
 		return fault.New(fault.WrongCluster, fmt.Sprintf("the log in %s is of group %s, the member is of group %s", dir, of, n.id.ClusterID))
 	case at.Index == 0 && n.id.StartsAt == 0:
 		return m.markLog(n)
-	case n.opt.withoutLog:
+	case n.opt.recovering != nil:
 		return nil // who recovers marks it when that is done
 	}
 	return n.errForgotten("this member's log is gone, as if " + dir + " was emptied or its disk is not mounted")
+}
+
+// mendLog makes the log fit to be opened. One that is damaged only for who recovers: he goes on with what is there.
+func (m *machine) mendLog(n *Node, dir string) error {
+	err := raftfsm.MendLog(dir)
+	if !errors.Is(err, raftfsm.ErrLogDamaged) {
+		return err
+	}
+	if n.opt.recovering == nil {
+		return n.errForgotten(err.Error())
+	}
+	n.opt.recovering.Damage = err.Error()
+	_, at := m.db.Checkpointed()
+	if err := raftfsm.SalvageLog(dir, at.Index); err != nil {
+		return err
+	}
+	return raftfsm.MendLog(dir)
 }
 
 // errForgotten is for a member whose log lacks something.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,6 +45,8 @@ type Recovered struct {
 	Kept      []folder.Member `json:"kept"`
 	Dropped   []folder.Member `json:"dropped"` // taken out for good
 	Saved     string          `json:"saved"`   // folder with a copy of the data as it was
+	// Damage is what was wrong with the log, if anything. Its entries were carried out as far as none was missing.
+	Damage string `json:"damage,omitempty"`
 }
 
 // Recover makes the member of a data folder that does not run the only one
@@ -78,7 +82,8 @@ func Recover(ctx context.Context, opts Options, keep []string, save string) (Rec
 			broken = err
 		}
 	}
-	opts.withoutLog = true
+	var r Recovered
+	opts.recovering = &r
 	if err := folder.Copy(ctx, opts.Dir, save); err != nil {
 		if e := (*fault.Error)(nil); errors.As(err, &e) {
 			return Recovered{}, e
@@ -90,39 +95,39 @@ func Recover(ctx context.Context, opts Options, keep []string, save string) (Rec
 			return Recovered{}, err
 		}
 	}
-	r, err := recoverMember(ctx, opts, id, keep, &broken)
+	err = recoverMember(ctx, opts, id, keep, &r, &broken)
 	r.Saved = save
-	if err != nil && r.Index == 0 { // nothing was written yet
+	if err != nil && r.Index == 0 && r.Damage == "" { // nothing was written yet
 		err = errors.Join(err, os.RemoveAll(save))
 	}
 	return r, err
 }
 
-func recoverMember(ctx context.Context, opts Options, id folder.Identity, keep []string, broken *error) (r Recovered, err error) {
+func recoverMember(ctx context.Context, opts Options, id folder.Identity, keep []string, r *Recovered, broken *error) (err error) {
 	n, err := open(opts, id)
 	if err != nil {
-		return r, err
+		return err
 	}
 	defer func() { err = errors.Join(err, n.stop()) }()
 	r.ClusterID, r.NodeID = id.ClusterID, id.NodeID
 	end, err := n.replay(ctx, broken)
 	if err != nil {
-		return r, err
+		return err
 	}
-	r.Replayed = end.replayed
+	r.Replayed, r.Damage = end.replayed, cmp.Or(end.damage, r.Damage)
 	if r.Kept, r.Dropped, err = end.divide(id.NodeID, keep); err != nil {
-		return r, err
+		return err
 	}
-	if err := n.rewrite(end, &r); err != nil {
-		return r, err
+	if err := n.rewrite(end, r); err != nil {
+		return err
 	}
 	if *broken != nil {
-		return r, *broken
+		return *broken
 	}
 	if err := n.release(); err != nil { // its state is the group's from now on
-		return r, err
+		return err
 	}
-	return r, errors.Join(n.forget(r.Kept), forgetDenial(opts.Dir))
+	return errors.Join(n.forget(r.Kept), forgetDenial(opts.Dir))
 }
 
 // logEnd is where a member's log ends.
@@ -130,9 +135,10 @@ type logEnd struct {
 	index, term uint64
 	servers     []raft.Server // who belonged to the group then
 	replayed    int           // entries that the table did not have yet
+	damage      string        // why the next one could not be read, if there is one
 }
 
-// replay carries out what the log holds beyond the table.
+// replay carries out what the log holds beyond the table, up to an entry that is damaged.
 func (n *Node) replay(ctx context.Context, broken *error) (logEnd, error) {
 	_, at := n.db.Checkpointed()
 	end := logEnd{index: at.Index, term: at.Term, servers: raftfsm.Members(at.Config)}
@@ -140,13 +146,17 @@ func (n *Node) replay(ctx context.Context, broken *error) (logEnd, error) {
 	if err != nil {
 		return end, err
 	}
+	entries := raftfsm.NewLogStore(n.files, func(error) {})
 	for index := at.Index + 1; index <= last; index++ {
 		if err := context.Cause(ctx); err != nil {
 			return end, err
 		}
 		l := new(raft.Log)
-		if err := n.logs.GetLog(index, l); err != nil {
-			return end, fmt.Errorf("reading log entry %d: %w", index, err)
+		if err := entries.GetLog(index, l); errors.As(err, new(syscall.Errno)) { // the disk may do better next time
+			return end, err
+		} else if err != nil {
+			end.damage = err.Error()
+			break
 		}
 		if l.Type == raft.LogConfiguration {
 			end.servers = raftfsm.Members(l.Data)

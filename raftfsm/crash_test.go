@@ -283,7 +283,7 @@ func (c crashed) comeBack(t *testing.T, want map[uint64]storage.State, crash fun
 	t.Helper()
 	m := &member{t: t, dir: c.table, id: bob, table: testTable(), results: map[string]command.Result{}}
 	d := &doomed{member: m, logDir: c.log}
-	if err := errors.Join(CheckLog(c.log), MendLog(c.log)); err != nil {
+	if err := MendLog(c.log); err != nil {
 		t.Fatalf("%s: %v", c.point, err)
 	}
 	m.start()

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/types"
 )
 
 // damagedLog is a log on disk and what was written to it.
@@ -237,6 +238,9 @@ func FuzzCheckLog(f *testing.F) {
 	f.Add(whole)
 	f.Add(whole[:50])
 	path := filepath.Join(f.TempDir(), "00000000000000000001-0000000000000000.wal")
+	if err := (record{NextSegmentID: 1, Segments: []types.SegmentInfo{{BaseIndex: 1, MinIndex: 1, Codec: wal.CodecBinaryV1}}}).write(filepath.Dir(path)); err != nil {
+		f.Fatal(err)
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)

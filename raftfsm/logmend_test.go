@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,7 +82,7 @@ func onlySegment(t *testing.T, dir string) string {
 // reads all of it. It gives the last index before.
 func goesOn(t *testing.T, dir string) (last uint64) {
 	t.Helper()
-	if err := errors.Join(CheckLog(dir), MendLog(dir)); err != nil {
+	if err := MendLog(dir); err != nil {
 		t.Fatal(err)
 	}
 	w, err := wal.Open(dir, wal.WithLogger(hclog.NewNullLogger()), wal.WithSegmentSize(mendSegment))
@@ -213,7 +214,7 @@ func TestSegmentsWithoutTheirRecordAreKept(t *testing.T) {
 	if err := os.Rename(record, record+".lost"); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(CheckLog(d.dir), MendLog(d.dir)); !errors.Is(err, ErrLogDamaged) {
+	if err := MendLog(d.dir); !errors.Is(err, ErrLogDamaged) {
 		t.Fatalf("a log without its record is taken: %v", err)
 	}
 	if err := os.Rename(record+".lost", record); err != nil {
@@ -235,7 +236,7 @@ func TestTheLastSegmentIsNotAlwaysTheLastFile(t *testing.T) {
 	if err := errors.Join(os.WriteFile(left, d.content, 0o600), os.WriteFile(d.segment, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(CheckLog(d.dir), MendLog(d.dir)); !errors.Is(err, ErrLogDamaged) {
+	if err := MendLog(d.dir); !errors.Is(err, ErrLogDamaged) || !strings.Contains(err.Error(), d.segment+": it does not make sense") {
 		t.Errorf("a damaged log is mended: %v", err)
 	}
 	if after, err := os.ReadFile(d.segment); err != nil || !slices.Equal(after, content) {

@@ -42,6 +42,22 @@ func readRows(path string, pageSize int, found func(error) bool, row func(key, v
 	return r.all(info.Size(), pageSize)
 }
 
+// CheckPages says whether bbolt can work with a file of its kind that is no table, and not open. It
+// gives the first thing that is wrong. What the rows say it cannot tell.
+func CheckPages(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	m, ok := findBoltMeta(f)
+	if _ = f.Close(); !ok {
+		return errors.New("its first pages are not understood")
+	}
+	var first error
+	err = readRows(path, int(m.pageSize), func(err error) bool { first = err; return false }, nil)
+	return errors.Join(first, err)
+}
+
 // all reads a file of so many bytes.
 func (r *fileReader) all(size int64, pageSize int) (err error) {
 	if r.last, err = lastBoltMeta(r.file, pageSize); err != nil {
@@ -245,7 +261,11 @@ func inOrder(all []element, from, to []byte) error {
 // bucket reads one of the buckets that the file has.
 func (r *fileReader) bucket(e element) {
 	const head = 16 // page (8), sequence (8); without a page it is all here
-	each := func(element) {}
+	each := func(row element) {
+		if row.bucket {
+			r.damaged("%.80q in %q is a bucket", row.key, e.key)
+		}
+	}
 	if bytes.Equal(e.key, bucketRows) && r.row != nil {
 		each = r.readRow
 	}

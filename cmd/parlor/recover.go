@@ -57,6 +57,9 @@ were taken out.`,
 			out := cmd.OutOrStdout()
 			_, _ = fmt.Fprintf(out, "group    %s\nnode     %s   (votes alone now)\nindex    %d   epoch %s   (%d log entries carried out)\n",
 				done.ClusterID, done.NodeID, done.Index, done.Epoch, done.Replayed)
+			if done.Damage != "" {
+				_, _ = fmt.Fprintf(out, "damage   %s   (entries were carried out as far as none was missing)\n", done.Damage)
+			}
 			for _, m := range done.Kept {
 				if m.ID != done.NodeID {
 					_, _ = fmt.Fprintf(out, "kept     %s   %s   (start it: it takes over this node's state)\n", m.ID, m.Cluster)

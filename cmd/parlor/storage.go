@@ -90,7 +90,8 @@ parlor join. A group of one needs a backup: parlor restore.`,
 			}
 			if len(r.Damage) > 0 {
 				return &fault.Error{Code: fault.Damaged, Message: fmt.Sprintf(
-					"%d things are wrong with the data in %s; in a group: parlor reset and parlor join take it from the others; else restore a backup", len(r.Damage), dir)}
+					"%d things are wrong with the data in %s; in a group: parlor reset and parlor join take it from the others; "+
+						"else parlor recover if it is the log, a backup if it is the table", len(r.Damage), dir)}
 			}
 			return nil
 		},

@@ -87,6 +87,9 @@ func DumpLog(dir string, o DumpOptions, fn func(DumpedEntry) error) (r LogRange,
 			return r, err
 		}
 	}
+	if v.damage != nil {
+		return r, fault.New(fault.Damaged, v.damage.Error()+". What was shown is what `parlor recover` would go on with")
+	}
 	return r, nil
 }
 

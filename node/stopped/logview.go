@@ -14,6 +14,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/raftfsm"
+	"github.com/parlorchat/parlor/storage"
 )
 
 // logView is the raft log of a member that does not run, for reading. Opening
@@ -24,11 +26,13 @@ type logView struct {
 	*wal.WAL
 	dir         string
 	first, last uint64 // 0: it is empty
+	// damage is why a member would not start with the log. The view is what a recovery would go on with then.
+	damage error
 }
 
 const segmentSuffix = ".wal"
 
-func openLogView(dir string) (v *logView, err error) {
+func openLogView(dir string) (_ *logView, err error) {
 	from, err := filepath.Abs(filepath.Join(dir, folder.Log))
 	if err != nil {
 		return nil, err
@@ -40,7 +44,10 @@ func openLogView(dir string) (v *logView, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the log: %w", err)
 	}
-	v = &logView{}
+	v := &logView{damage: raftfsm.CheckLog(from)}
+	if v.damage != nil && !errors.Is(v.damage, raftfsm.ErrLogDamaged) {
+		return nil, fmt.Errorf("reading the log: %w", v.damage)
+	}
 	if v.dir, err = os.MkdirTemp("", "parlor-log-"); err != nil {
 		return nil, fmt.Errorf("reading the log: %w", err)
 	}
@@ -62,12 +69,17 @@ func openLogView(dir string) (v *logView, err error) {
 	}
 	for i, name := range names {
 		path, to := filepath.Join(from, name), filepath.Join(v.dir, name)
-		if strings.HasSuffix(name, segmentSuffix) && i < last-1 {
+		if strings.HasSuffix(name, segmentSuffix) && i < last-1 && v.damage == nil {
 			err = os.Symlink(path, to)
 		} else {
 			err = folder.CopyFile(context.Background(), path, to) // as large as it may become, and mostly zero
 		}
 		if err != nil {
+			return nil, err
+		}
+	}
+	if v.damage != nil {
+		if err := v.salvage(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -79,6 +91,14 @@ func openLogView(dir string) (v *logView, err error) {
 	}
 	v.last, err = v.LastIndex()
 	return v, err
+}
+
+func (v *logView) salvage(dir string) error {
+	table, err := storage.Inspect(filepath.Join(dir, folder.Table))
+	if err != nil {
+		return fault.New(fault.Damaged, v.damage.Error())
+	}
+	return raftfsm.SalvageLog(v.dir, table.State.Index)
 }
 
 // Close takes the copies away.

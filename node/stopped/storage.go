@@ -1,6 +1,7 @@
 package stopped
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -135,20 +136,23 @@ func (r *StorageReport) checkLog(dir string, at storage.Meta) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
+	if v.damage != nil {
+		r.Damage = append(r.Damage, v.damage.Error())
+	}
 	if v.last != 0 && v.first > at.Index+1 {
 		r.Damage = append(r.Damage, fmt.Sprintf("the log begins at entry %d, the table ends at %d: the entries between are missing", v.first, at.Index))
 	}
-	if at.Logged && v.last < at.Index {
+	if at.Logged && v.last < at.Index && v.damage == nil {
 		r.Damage = append(r.Damage, fmt.Sprintf("the log ends at entry %d, and has had entry %d: files of it are gone, or older ones are in their place", v.last, at.Index))
 	}
+	entries := raftfsm.NewLogStore(v.WAL, func(error) {})
 	term, bad := uint64(0), 0
 	for index := v.first; index <= v.last && index > 0 && bad < damagedEntries; index++ {
 		l := new(raft.Log)
-		err := v.GetLog(index, l)
+		err := entries.GetLog(index, l)
 		switch {
 		case err != nil:
-		case l.Index != index:
-			err = fmt.Errorf("it says that it is entry %d", l.Index)
+			err = cmp.Or(errors.Unwrap(err), err) // without its index
 		case l.Term < term:
 			err = fmt.Errorf("it is of term %d, the one before of term %d", l.Term, term)
 		case l.Type == raft.LogCommand:

@@ -26,7 +26,7 @@ var breaks = map[string]patch{
 	"watch": {"WATCH watches nothing", "raftfsm/apply.go",
 		"return x.tx.Revision(w.Key) != w.Revision", "return false"},
 	"rewrite": {"what the page cache shows after a start counts as if it were on disk", "raftfsm/logmend.go",
-		"_, err = f.WriteAt(b[from:], int64(from))\n", ""},
+		"_, err = f.WriteAt(s.used[s.latest:], int64(s.latest))\n", ""},
 	"missed": {"who may have missed messages stays connected", "resp/pubsub_others.go",
 		"if n := s.pubsub.disconnect(messages); n > 0 {", "if n := 0; messages != nil && n > 0 {"},
 	"subscribers": {"a node that is cut off keeps its subscribers", "resp/stale.go",

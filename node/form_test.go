@@ -1,8 +1,10 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -54,6 +56,24 @@ func TestDataWithoutAnIdentityIsNotOverwritten(t *testing.T) {
 	must(t, os.Mkdir(filepath.Join(dir, folder.Log), 0o700))
 	_, err := Init(t.Context(), g.options(dir))
 	wantCode(t, err, fault.Damaged)
+}
+
+// serve forms a group in a folder that is nobody's, and clears it first.
+func TestNoBitOfAnIdentityMakesItsFolderNobodys(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must(t, folder.Identity{State: folder.StateMember, ClusterID: "g", NodeID: "0b9d1a52-8a5d-4a4e-9f4b-111111111111", Cluster: "a:1"}.Write(dir))
+	file := filepath.Join(dir, folder.IdentityFile)
+	good, err := os.ReadFile(file)
+	must(t, err)
+	for bit := range 8 * len(good) {
+		bad := slices.Clone(good)
+		bad[bit/8] ^= 1 << (bit % 8)
+		must(t, errors.Join(os.Remove(file), os.WriteFile(file, bad, 0o600)))
+		if folder.CheckVacant(dir) == nil {
+			t.Fatalf("a folder is cleared with %s", bad)
+		}
+	}
 }
 
 func TestAnInterruptedInitStartsOver(t *testing.T) {

@@ -58,6 +58,7 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 		"the log's record is empty":        {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 0)) }, anew},
 		"the log's record is a stump":      {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Log, "wal-meta.db"), 100)) }, anew},
 		"the table is gone":                {func(dir string) { must(t, os.RemoveAll(filepath.Join(dir, folder.Table))) }, reseed},
+		"the table is empty":               {func(dir string) { must(t, os.Truncate(filepath.Join(dir, folder.Table, "data.db"), 0)) }, reseed},
 		"the table is an older one":        {func(dir string) { putBack(dir, folder.Table) }, reseed},
 	} {
 		damaged := copyOf(t, dir)

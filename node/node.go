@@ -209,7 +209,8 @@ func prepare(opts Options, id folder.Identity) (*Node, error) {
 	}
 	cluster, self, err := pki.MemberOf(creds.Cert.Leaf)
 	if err != nil || cluster != id.ClusterID || self != id.NodeID {
-		return nil, fault.New(fault.WrongCluster, "the certificate in "+filepath.Join(opts.Dir, folder.Certificates)+" is not that of member "+id.NodeID+" of group "+id.ClusterID)
+		return nil, fault.New(fault.WrongCluster, "the certificate in "+filepath.Join(opts.Dir, folder.Certificates)+" is not that of member "+id.NodeID+" of group "+id.ClusterID+
+			", which "+folder.IdentityFile+" names: move away the one that does not belong here, and start again to hear what is next")
 	}
 	if err := staging.Reap(opts.Dir); err != nil {
 		return nil, err

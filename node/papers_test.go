@@ -51,7 +51,11 @@ func TestTheOnlyMemberRecoversWithoutItsIdentity(t *testing.T) {
 	g := form(t, 1, renewing)
 	o, id := g.members[0].opt, g.members[0].NodeID()
 	file := filepath.Join(o.Dir, folder.IdentityFile)
-	for i, mishap := range []func() error{func() error { return os.Remove(file) }, func() error { return os.Truncate(file, 20) }} {
+	for i, mishap := range []func() error{
+		func() error { return os.Remove(file) },
+		func() error { return os.Truncate(file, 20) },
+		func() error { return folder.Identity{State: "membes", NodeID: id}.Write(o.Dir) },
+	} {
 		g.do(g.members[0], "INCR", "n")
 		g.kill(0)
 		must(t, mishap())

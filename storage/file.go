@@ -294,6 +294,9 @@ func (f *file) begin() (*base, error) {
 		}
 	}()
 	if err := b.read(); err != nil {
+		if !errors.Is(err, ErrNewer) && !errors.Is(err, ErrDamaged) {
+			err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
 		return nil, fmt.Errorf("reading data file %s: %w", f.path, err)
 	}
 	open = true

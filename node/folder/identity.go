@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/uuid"
 	"github.com/parlorchat/parlor/node/fault"
@@ -115,11 +116,15 @@ func ReadIdentity(dir string) (Identity, error) {
 	if err := json.Unmarshal(b, &id); err != nil {
 		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" is not readable ("+err.Error()+")"+remedy)
 	}
-	if id.Format < 1 || id.Format > identityFormat {
+	if id.Format > identityFormat {
 		return id, fault.New(fault.Newer, fmt.Sprintf("%s was written by a newer program (format %d): use that one", filepath.Join(dir, IdentityFile), id.Format))
 	}
 	if _, err := uuid.Parse(id.NodeID); err != nil {
 		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+" has no valid node id"+remedy)
+	}
+	// What is not a member's is cleared by the next init or join, so that must not be a guess.
+	if id.Format < 1 || !slices.Contains([]string{StateForming, StateJoining, StateRestoring, StateMember}, id.State) {
+		return id, fault.New(fault.Damaged, fmt.Sprintf("%s has format %d and state %q, which no program writes%s", filepath.Join(dir, IdentityFile), id.Format, id.State, remedy))
 	}
 	return id, nil
 }

@@ -119,14 +119,7 @@ func Open(opts Options) (*Node, error) {
 	if err := opts.check(); err != nil {
 		return nil, err
 	}
-	id, err := folder.Inspect(opts.Dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := (&Node{opt: opts}).checkOwnLevel(id.GroupLevel()); err != nil {
-		return nil, err
-	}
-	if err := checkDenied(opts.Dir); err != nil {
+	if err := CheckFolder(opts); err != nil {
 		return nil, err
 	}
 	lock, err := folder.Lock(opts.Dir)
@@ -141,6 +134,22 @@ func Open(opts Options) (*Node, error) {
 	}
 	n.lock = lock
 	return n, nil
+}
+
+// CheckFolder says why Open would refuse a data folder before it has looked at log and table. It changes nothing.
+func CheckFolder(opts Options) error {
+	id, err := folder.Inspect(opts.Dir)
+	if err != nil {
+		return err
+	}
+	if err := (&Node{opt: opts}).checkOwnLevel(id.GroupLevel()); err != nil {
+		return err
+	}
+	if err := checkDenied(opts.Dir); err != nil {
+		return err
+	}
+	_, err = pastStarts(opts.Dir)
+	return folder.WithOwner(opts.Dir, err)
 }
 
 func openMember(opts Options) (*Node, error) {

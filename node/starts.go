@@ -64,6 +64,25 @@ const (
 // keeps the number before it is used: request ids must never come twice. It
 // gives the numbers of the folder's last starts, this one at the end.
 func beginStart(dir string) ([]uint64, error) {
+	starts, err := pastStarts(dir)
+	if err != nil {
+		return nil, err
+	}
+	boot := uint64(time.Now().UnixNano())
+	if len(starts) > 0 {
+		boot = max(boot, starts[len(starts)-1]+1)
+	}
+	starts = append(starts, boot)
+	starts = starts[max(0, len(starts)-bootsKept):]
+	err = storage.WriteFile(filepath.Join(dir, folder.BootsFile), encodeNumbers(starts), 0o600)
+	if err == nil {
+		err = storage.WriteFile(filepath.Join(dir, folder.BootFile), encodeNumbers([]uint64{boot}), 0o600)
+	}
+	return starts, err
+}
+
+// pastStarts gives the numbers of the starts so far, the last one last.
+func pastStarts(dir string) ([]uint64, error) {
 	last, err := readNumbers(filepath.Join(dir, folder.BootFile), 1)
 	if err != nil {
 		return nil, err
@@ -78,17 +97,7 @@ func beginStart(dir string) ([]uint64, error) {
 			starts = append(starts, n)
 		}
 	}
-	boot := uint64(time.Now().UnixNano())
-	if len(starts) > 0 {
-		boot = max(boot, starts[len(starts)-1]+1)
-	}
-	starts = append(starts, boot)
-	starts = starts[max(0, len(starts)-bootsKept):]
-	err = storage.WriteFile(filepath.Join(dir, folder.BootsFile), encodeNumbers(starts), 0o600)
-	if err == nil {
-		err = storage.WriteFile(filepath.Join(dir, folder.BootFile), encodeNumbers([]uint64{boot}), 0o600)
-	}
-	return starts, err
+	return starts, nil
 }
 
 func readNumbers(path string, most int) ([]uint64, error) {

@@ -22,7 +22,8 @@ func doctorCommand() *cobra.Command {
 		Short: "Look whether this machine is fit for a node: disk, clock, limits, ports, certificates, peers",
 		Long: `Looks at the machine and the data folder, whether the node runs, stopped, or was never
 made: how long the disk takes to keep a write, what file system it is and how it is
-mounted, clock, ports, limits, memory, certificates, the other nodes. It changes
+mounted, clock, ports, limits, memory, certificates, the other nodes, and whether files
+of the node are missing or damaged (parlor storage check reads all of them). It changes
 nothing. Root learns whether the user whom the data folder belongs to may read the
 files that are named. Exits with 1 if something is wrong that endangers data or service.`,
 		Args: noArguments,

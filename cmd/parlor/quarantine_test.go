@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/server"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -64,6 +66,9 @@ func TestANodeIsRestartedInQuarantine(t *testing.T) {
 		if err := c.who.once(t.Context(), sick.http, c.method, c.path, c.body, nil); !errors.As(err, &p) || p.Status != http.StatusServiceUnavailable {
 			t.Errorf("%s %s: %v, want to be sent to another node", c.method, c.path, err)
 		}
+	}
+	if found, err := server.Doctor(t.Context(), server.Options{Dir: sick.dataDir}); !strings.Contains(fmt.Sprint(found), "fail the node is in quarantine: a row differs") {
+		t.Errorf("doctor finds %v, %v", found, err)
 	}
 	check(as(leader, "default", "ACL", "DELUSER", "old"))
 	check(as(leader, "default", "ACL", "SETUSER", "new", "on", ">secret", "+@all"))

@@ -34,14 +34,17 @@ type Finding struct {
 
 // Patient is what is looked at.
 type Patient struct {
-	Dir     string            // data folder; need not exist yet
-	Owner   string            // user whom the data folder belongs to; "" if not known
-	Strays  []string          // files of the member in it that belong to somebody else
-	Running bool              // the member runs now
-	Listen  map[string]string // addresses it listens on, by what for
-	Cluster string            // address at which the other members reach it; "" if it belongs to no group
-	Hidden  error             // why other machines do not reach it by its host name; nil: they do
-	Peers   map[string]string // cluster addresses of the other members, by node id
+	Dir     string   // data folder; need not exist yet
+	Owner   string   // user whom the data folder belongs to; "" if not known
+	Strays  []string // files of the member in it that belong to somebody else
+	Running bool     // the member runs now
+	Refused error    // why one that does not would not start on what is in the folder
+	// Quarantine is why one that runs serves nobody; "" if it does.
+	Quarantine string
+	Listen     map[string]string // addresses it listens on, by what for
+	Cluster    string            // address at which the other members reach it; "" if it belongs to no group
+	Hidden     error             // why other machines do not reach it by its host name; nil: they do
+	Peers      map[string]string // cluster addresses of the other members, by node id
 	// Answers says which of the peers answered a running member; nil: it was
 	// not asked, they are dialled.
 	Answers map[string]bool
@@ -98,6 +101,7 @@ func Examine(ctx context.Context, p Patient) []Finding {
 	add(disk)
 	if where != "" {
 		add(p.owner()...)
+		add(p.data()...)
 		add(p.fileSystem(where)...)
 		add(p.space(where))
 		if disk.Status != Fail {
@@ -173,6 +177,17 @@ func (p Patient) owner() []Finding {
 		f.Advice = fmt.Sprintf("sudo chown -R %s %s, and use the folder as that user: sudo -u %[1]s parlor …", p.Owner, p.Dir)
 	}
 	return []Finding{f}
+}
+
+// data passes on what is known against the member's. That nothing is, says little: it was not read.
+func (p Patient) data() []Finding {
+	switch {
+	case p.Refused != nil:
+		return []Finding{{Check: "data", Status: Fail, Found: p.Refused.Error(), Advice: "the node does not start like this; parlor serve says what helps"}}
+	case p.Quarantine != "":
+		return []Finding{{Check: "data", Status: Fail, Found: "the node is in quarantine: " + p.Quarantine, Advice: "parlor cluster reseed gives it the group's"}}
+	}
+	return nil
 }
 
 // fsync measures how long the disk takes to keep a small write.

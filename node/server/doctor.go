@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/doctor"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/stopped"
 	"github.com/parlorchat/parlor/storage"
 )
 
@@ -55,8 +57,22 @@ func Doctor(ctx context.Context, o Options) ([]doctor.Finding, error) {
 	}
 	if !p.Running {
 		p.Short, p.Table = node.Room(o.Dir)
+		folder.AsOwner(o.Dir, func() { p.Refused = o.refusal() })
 	}
 	return doctor.Examine(ctx, p), nil
+}
+
+// refusal is why a member would not start on what is in the folder; nil if that does not show at once.
+func (o Options) refusal() error {
+	err := node.CheckFolder(o.memberOptions(Table()))
+	if err == nil {
+		err = stopped.Glance(o.Dir)
+	}
+	// Of an empty folder, of rights and of a member that is starting there are other findings.
+	if e := (*fault.Error)(nil); errors.As(err, &e) && slices.Contains([]string{fault.Damaged, fault.Copied, fault.Newer, fault.Older}, e.Code) {
+		return e
+	}
+	return nil
 }
 
 // attend asks the running member, if it runs.
@@ -70,6 +86,9 @@ func attend(ctx context.Context, p *doctor.Patient) {
 // yet that is little: where the others are the folder knows from joining.
 func hear(p *doctor.Patient, status node.Status) {
 	p.Running, p.Leader = true, status.Leader
+	if status.Quarantine != nil {
+		p.Quarantine = status.Quarantine.Reason
+	}
 	if len(status.Members) == 0 {
 		return
 	}

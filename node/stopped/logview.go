@@ -101,6 +101,20 @@ func (v *logView) salvage(dir string) error {
 	return raftfsm.SalvageLog(v.dir, table.State.Index)
 }
 
+// misfits is what keeps a member from starting with the log, and a table of that checkpoint.
+func (v *logView) misfits(at storage.Meta) (found []string) {
+	if v.damage != nil {
+		found = append(found, v.damage.Error())
+	}
+	if v.last != 0 && v.first > at.Index+1 {
+		found = append(found, fmt.Sprintf("the log begins at entry %d, the table ends at %d: the entries between are missing", v.first, at.Index))
+	}
+	if at.Logged && v.last < at.Index && v.damage == nil {
+		found = append(found, fmt.Sprintf("the log ends at entry %d, and has had entry %d: files of it are gone, or older ones are in their place", v.last, at.Index))
+	}
+	return found
+}
+
 // Close takes the copies away.
 func (v *logView) Close() error {
 	var err error

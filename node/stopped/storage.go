@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -126,6 +127,26 @@ func CheckStorage(dir string, progress func(rows int64)) (r StorageReport, err e
 	return r, err
 }
 
+// Glance says what is wrong with log and table as far as that shows at once, with the code DAMAGED.
+func Glance(dir string) error {
+	return offlineFolder(dir, func(folder.Identity) error {
+		var at storage.Meta
+		if table, err := storage.Inspect(filepath.Join(dir, folder.Table)); err == nil {
+			at = table.Meta
+		} else if !errors.Is(err, fs.ErrNotExist) { // the log may have all that it had
+			return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+		}
+		v, err := openLogView(dir)
+		if err != nil {
+			return err
+		}
+		if found := v.misfits(at); len(found) > 0 {
+			err = fault.New(fault.Damaged, found[0])
+		}
+		return errors.Join(err, v.Close())
+	})
+}
+
 // damagedEntries is how many damaged log entries are listed.
 const damagedEntries = 20
 
@@ -136,15 +157,7 @@ func (r *StorageReport) checkLog(dir string, at storage.Meta) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
-	if v.damage != nil {
-		r.Damage = append(r.Damage, v.damage.Error())
-	}
-	if v.last != 0 && v.first > at.Index+1 {
-		r.Damage = append(r.Damage, fmt.Sprintf("the log begins at entry %d, the table ends at %d: the entries between are missing", v.first, at.Index))
-	}
-	if at.Logged && v.last < at.Index && v.damage == nil {
-		r.Damage = append(r.Damage, fmt.Sprintf("the log ends at entry %d, and has had entry %d: files of it are gone, or older ones are in their place", v.last, at.Index))
-	}
+	r.Damage = append(r.Damage, v.misfits(at)...)
 	entries := raftfsm.NewLogStore(v.WAL, func(error) {})
 	term, bad := uint64(0), 0
 	for index := v.first; index <= v.last && index > 0 && bad < damagedEntries; index++ {

@@ -35,6 +35,11 @@ const (
 	// roomEarly is the same for free pages of the table to be given back, and for the log to be
 	// cut whoever needs it.
 	roomEarly = 250
+	// roomFiles is how many more files a file system must be able to have; a tenth of all, if that is less.
+	// Whoever takes them is somebody else: a member makes a few at a time.
+	roomFiles = 256
+	// checkpointFiles is what a checkpoint and the log may make before the next look.
+	checkpointFiles = 4
 )
 
 // need is how many bytes of a file system of a size must be free.
@@ -76,6 +81,9 @@ func (l Limits) judge(u usage, raised bool) string {
 		if raised {
 			wanted = need / 100 * roomOver
 		}
+		if d.lacksFiles(raised) {
+			return fmt.Sprintf("the disk of %s can have %d more files: it has run out of inodes; remove other files", d.path, d.FreeFiles)
+		}
 		if u.enough(d, need, wanted) {
 			continue
 		}
@@ -95,6 +103,14 @@ func (l Limits) judge(u usage, raised bool) string {
 		return fmt.Sprintf("the table holds %s, its quota is %s", folder.SizeText(u.table), folder.SizeText(quota))
 	}
 	return ""
+}
+
+func (d diskUse) lacksFiles(raised bool) bool {
+	wanted := min(d.Files/roomShare, roomFiles)
+	if raised {
+		wanted = wanted * roomOver / 100
+	}
+	return d.FreeFiles < wanted
 }
 
 // enough says whether a disk has as much room as is wanted.
@@ -176,6 +192,9 @@ func (n *Node) checkRoom() error {
 		takes := takes + min(d.Total/checkpointPagesShare, checkpointPages)
 		if d.hasTable && d.Total > 0 && d.Free+u.reusable/2 < takes {
 			return fmt.Errorf("the disk of %s has %s left, and it takes %s", d.path, folder.SizeText(d.Free), folder.SizeText(takes))
+		}
+		if d.hasTable && d.Files > 0 && d.FreeFiles < checkpointFiles {
+			return fmt.Errorf("the disk of %s can have %d more files", d.path, d.FreeFiles)
 		}
 	}
 	return nil
@@ -320,9 +339,15 @@ func (l Limits) budget(disk, memory uint64) Limits {
 func withRoom(dir string, err error) error {
 	// A log that had no room for another file says of the one before that it is sealed.
 	d := folder.DiskOf(dir)
-	noFile := errors.Is(err, wal.ErrSealed) && d.Free < uint64(Limits{}.budget(d.Total, 0).withDefaults().SegmentBytes)
-	if !noFile && !errors.Is(err, syscall.ENOSPC) {
+	noInode := d.Files > 0 && d.FreeFiles == 0
+	noFile := errors.Is(err, wal.ErrSealed) && (noInode || d.Free < uint64(Limits{}.budget(d.Total, 0).withDefaults().SegmentBytes))
+	switch {
+	case errors.Is(err, syscall.EDQUOT):
+		return fault.New(fault.NoSpace, fmt.Sprintf("this user's quota on the disk is used up: raise it, and start this node again, nothing is lost: %v", err))
+	case !noFile && !errors.Is(err, syscall.ENOSPC):
 		return err
+	case noInode:
+		return fault.New(fault.NoSpace, fmt.Sprintf("the disk has run out of inodes: remove other files, and start this node again, nothing is lost: %v", err))
 	}
 	help := ""
 	if folder.Ballast(dir) > 0 {

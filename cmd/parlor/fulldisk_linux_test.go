@@ -29,18 +29,7 @@ func TestTheDiskOfANodeFillsUp(t *testing.T) {
 	// What is written until the group has heard of it is much of so small a disk, and
 	// more must be left then than log and journal take.
 	small.serveArgs = append(small.serveArgs, "--disk-reserve", "14MB")
-	if err := os.MkdirAll(small.dataDir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Mount("parlor-test", small.dataDir, "tmpfs", 0, smallDisk); err != nil {
-		t.Skipf("a file system of its own for a node takes root: %v", err)
-	}
-	t.Cleanup(func() {
-		_ = small.kill()
-		if err := syscall.Unmount(small.dataDir, 0); err != nil {
-			t.Errorf("unmounting: %v", err)
-		}
-	})
+	giveDisk(t, small, smallDisk)
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -53,6 +42,23 @@ func TestTheDiskOfANodeFillsUp(t *testing.T) {
 	f.fillFiles()
 	f.nodeEnds()
 	f.nodeComesBack()
+}
+
+// giveDisk mounts a tmpfs on a node's data folder.
+func giveDisk(t *testing.T, m *member, options string) {
+	t.Helper()
+	if err := os.MkdirAll(m.dataDir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount("parlor-test", m.dataDir, "tmpfs", 0, options); err != nil {
+		t.Skipf("a file system of its own for a node takes root: %v", err)
+	}
+	t.Cleanup(func() {
+		_ = m.kill()
+		if err := syscall.Unmount(m.dataDir, 0); err != nil {
+			t.Errorf("unmounting: %v", err)
+		}
+	})
 }
 
 type fullDisk struct {
@@ -233,4 +239,34 @@ func (f *fullDisk) nodeComesBack() {
 			f.t.Errorf("%s: its state is not that of the leader: %+v", m.Name, m)
 		}
 	}
+}
+
+// Another program makes files until no more can be made. The node refuses writes, and stays.
+func TestTheDiskOfANodeRunsOutOfInodes(t *testing.T) {
+	t.Parallel()
+	g := layOutGroup(t, 1, nil)
+	m := g.members[0]
+	giveDisk(t, m, "size=512m,nr_inodes=500,mode=0700")
+	if err := g.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	client := redis.NewClient(&redis.Options{Addr: m.resp, MaxRetries: -1})
+	defer func() { _ = client.Close() }()
+	write := func() error { return client.Set(t.Context(), "k", "v", 0).Err() }
+	mails := filepath.Join(m.dataDir, "mails")
+	err := errors.Join(write(), os.Mkdir(mails, 0o700))
+	for i := 0; err == nil; i++ {
+		err = os.WriteFile(filepath.Join(mails, fmt.Sprint(i)), nil, 0o600)
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	eventually(t, "writes are refused", func() bool { return strings.HasPrefix(fmt.Sprint(write()), "NOSPACE ") })
+	if out, err := parlor(t.Context(), "status", "--data-dir", m.dataDir); !strings.Contains(string(out), "run out of inodes") {
+		t.Errorf("status (%v) tells\n%s", err, out)
+	}
+	if err := os.RemoveAll(mails); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "writes are taken again", func() bool { return write() == nil })
 }

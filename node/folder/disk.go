@@ -14,6 +14,9 @@ type Disk struct {
 	Total uint64 `json:"total"`
 	Free  uint64 `json:"free"`
 
+	// Files is how many it can have at most, 0 if it has no such limit; FreeFiles how many more.
+	Files, FreeFiles uint64 `json:"-"`
+
 	Device uint64 `json:"-"` // tells file systems apart on this machine
 }
 

@@ -24,5 +24,5 @@ func DiskOf(dir string) Disk {
 		return Disk{}
 	}
 	block := uint64(st.Bsize)
-	return Disk{Total: st.Blocks * block, Free: uint64(st.Bavail) * block, Device: uint64(file.Dev)}
+	return Disk{Total: st.Blocks * block, Free: uint64(st.Bavail) * block, Files: st.Files, FreeFiles: uint64(st.Ffree), Device: uint64(file.Dev)}
 }

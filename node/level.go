@@ -131,7 +131,7 @@ func (n *Node) followLevel() {
 	}
 	n.background(func() {
 		if err := n.keep(func(id *folder.Identity) { id.Level = max(id.Level, level) }); err != nil {
-			n.log.Warn("keeping the group's feature level in the data folder", "err", err)
+			n.complaining("keeping the group's feature level in the data folder", err)
 		}
 	})
 }

@@ -431,7 +431,7 @@ func (n *Node) rememberPeers() {
 	peers := n.configured()
 	delete(peers, n.id.NodeID)
 	if err := n.keep(func(id *folder.Identity) { id.Peers = peers }); err != nil {
-		n.log.Warn("remembering the members' addresses", "err", err)
+		n.complaining("remembering the members' addresses", err)
 	}
 }
 

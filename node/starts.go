@@ -287,7 +287,7 @@ func (n *Node) rememberStarts() {
 		}
 	})
 	if err != nil {
-		n.log.Warn("keeping the members' starts in the data folder", "err", err)
+		n.complaining("keeping the members' starts in the data folder", err)
 	}
 }
 

@@ -35,7 +35,15 @@ func makeDir(dir string, sync func(dir string) error) error {
 
 // WriteFile replaces a file so that a crash leaves the old or the new one,
 // whole and on disk.
-func WriteFile(path string, b []byte, mode fs.FileMode) error {
+func WriteFile(path string, b []byte, mode fs.FileMode) (err error) {
+	defer func() {
+		if failed := (*fs.PathError)(nil); errors.As(err, &failed) {
+			err = failed.Err // of a file that is gone, and has another name each time
+		}
+		if err != nil {
+			err = fmt.Errorf("writing %s: %w", path, err)
+		}
+	}()
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return err
@@ -58,8 +66,5 @@ func WriteFile(path string, b []byte, mode fs.FileMode) error {
 	if err == nil {
 		err = SyncDir(filepath.Dir(path))
 	}
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	return nil
+	return err
 }

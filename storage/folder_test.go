@@ -55,3 +55,12 @@ func TestFoldersThatAreMadeStay(t *testing.T) {
 		t.Error("a file passes for a folder")
 	}
 }
+
+// Who tries again and again says the same only once.
+func TestAFileThatCannotBeWrittenFailsAlikeEachTime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "gone", "file")
+	first, second := WriteFile(path, nil, 0o600), WriteFile(path, nil, 0o600)
+	if !errors.Is(first, fs.ErrNotExist) || first.Error() != second.Error() {
+		t.Errorf("%v, and then %v", first, second)
+	}
+}

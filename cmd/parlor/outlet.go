@@ -26,7 +26,8 @@ type outlet struct {
 	mu       sync.Mutex
 	lines    [][]byte
 	bytes    int
-	lost     int
+	lost     int           // lines, since the start
+	told     int           // of them
 	released chan struct{} // closed when nothing waits any more, or for too long; nil: nobody writes
 }
 
@@ -71,9 +72,16 @@ func (o *outlet) drain(release func()) {
 			o.lost++
 		}
 	}
-	if err == nil && o.lost > 0 {
-		go o.tell(o.lost)
-		o.lost = 0
+	if err == nil && o.lost > o.told {
+		go o.tell(o.lost - o.told)
+		o.told = o.lost
 	}
 	o.released = nil
+}
+
+// lostLines is how many have been lost so far.
+func (o *outlet) lostLines() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.lost
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 	"testing"
 	"time"
@@ -53,6 +54,9 @@ func TestNobodyReadsTheLog(t *testing.T) {
 		client := redis.NewClient(&redis.Options{Addr: m.resp, ReadTimeout: time.Minute})
 		defer func() { _ = client.Close() }()
 		eventually(t, "a write at "+m.name, func() bool { return client.Set(t.Context(), "k", "v", 0).Err() == nil })
+	}
+	if text := fetch(t, "http://"+followers[1].http+"/metrics"); !regexp.MustCompile(`\nparlor_lost_log_lines_total [1-9]`).MatchString(text) {
+		t.Error("the metrics do not tell of the lines that were lost")
 	}
 	g.stop(time.Minute)
 	for _, m := range followers {

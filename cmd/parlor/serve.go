@@ -98,9 +98,9 @@ the certificate before goes on.`,
 			signal.Ignore(syscall.SIGPIPE) // a reader of the log who has gone ends no node
 			tell := func(lost int) { o.Log.Warn("lines of this log were lost: nobody took them", "lines", lost) }
 			cmd.SetOut(newOutlet(cmd.OutOrStdout(), tell))
-			cmd.SetErr(newOutlet(cmd.ErrOrStderr(), tell))
-			recent := &logRing{}
-			o.RecentLog, o.Settings = recent.Bytes, settingsOf(cmd)
+			log, recent := newOutlet(cmd.ErrOrStderr(), tell), &logRing{}
+			cmd.SetErr(log)
+			o.RecentLog, o.LostLines, o.Settings = recent.Bytes, log.lostLines, settingsOf(cmd)
 			if err := s.check(io.MultiWriter(cmd.ErrOrStderr(), recent)); err != nil {
 				return err
 			}

@@ -34,3 +34,10 @@ func (s *server) respMetrics(w io.Writer) {
 		metrics.WriteCounterUint64(w, name, uint64(n.Load()))
 	}
 }
+
+// logMetrics adds what the log cannot tell itself.
+func (s *server) logMetrics(w io.Writer) {
+	if s.o.LostLines != nil {
+		metrics.WriteCounterUint64(w, "parlor_lost_log_lines_total", uint64(s.o.LostLines()))
+	}
+}

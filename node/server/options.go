@@ -71,6 +71,8 @@ type Options struct {
 	// was told, without secrets: for a debug bundle. Both may be nil.
 	RecentLog func() []byte
 	Settings  map[string]string
+	// LostLines gives how many lines of the log nobody has taken. May be nil.
+	LostLines func() int
 	// Reload has the certificates of the doors read again. May be nil.
 	Reload <-chan struct{}
 	// Starting, if any, is told now and then what a start is doing that takes

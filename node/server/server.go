@@ -134,6 +134,7 @@ func (s *server) keepRoom(ln net.Listener, f doorFiles) net.Listener {
 func (s *server) open(ctx context.Context) error {
 	opts := s.o.memberOptions(Table())
 	opts.Metrics = s.metrics
+	s.metrics.RegisterMetricsWriter(s.logMetrics)
 	opts.Admin = s.adminHandlers()
 	opts.Reading = s.reading(ctx)
 	opts.Resume = core.SystemResume{}.Args()

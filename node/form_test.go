@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,11 +59,18 @@ func TestDataWithoutAnIdentityIsNotOverwritten(t *testing.T) {
 	wantCode(t, err, fault.Damaged)
 }
 
-// serve forms a group in a folder that is nobody's, and clears it first.
-func TestNoBitOfAnIdentityMakesItsFolderNobodys(t *testing.T) {
+// serve forms a group in a folder that is nobody's, and clears it first. And a member whose start is
+// not the one that another has noted is sent away for good.
+func TestNoBitOfAnIdentityCostsAnybodysData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	must(t, folder.Identity{State: folder.StateMember, ClusterID: "g", NodeID: "0b9d1a52-8a5d-4a4e-9f4b-111111111111", Cluster: "a:1"}.Write(dir))
+	id := folder.Identity{
+		State: folder.StateMember, ClusterID: "g", NodeID: "0b9d1a52-8a5d-4a4e-9f4b-111111111111", Cluster: "a:1",
+		Starts: map[string]uint64{"other": 1798636371144002573, "third": 1798636370958692917}, StartsAt: 14,
+	}
+	must(t, id.Write(dir))
+	_, err := folder.Inspect(dir)
+	must(t, err)
 	file := filepath.Join(dir, folder.IdentityFile)
 	good, err := os.ReadFile(file)
 	must(t, err)
@@ -72,6 +80,9 @@ func TestNoBitOfAnIdentityMakesItsFolderNobodys(t *testing.T) {
 		must(t, errors.Join(os.Remove(file), os.WriteFile(file, bad, 0o600)))
 		if folder.CheckVacant(dir) == nil {
 			t.Fatalf("a folder is cleared with %s", bad)
+		}
+		if read, err := folder.Inspect(dir); err == nil && (!maps.Equal(read.Starts, id.Starts) || read.StartsAt != id.StartsAt) {
+			t.Fatalf("others are judged by %s", bad)
 		}
 	}
 }

@@ -131,7 +131,8 @@ func knowsStart(starts []uint64, known uint64) bool {
 }
 
 func errCopied(what string) *fault.Error {
-	return fault.New(fault.Copied, what+". This folder must not be used any more: parlor reset it, take the member out with parlor cluster remove if nothing else runs under its id, and join anew")
+	return fault.New(fault.Copied, what+". This folder must not be used any more: parlor reset it, take the member out with parlor cluster remove if nothing else runs under its id, and join anew; "+
+		"where the group has no other node, parlor recover goes on with it")
 }
 
 // meeting is what one member tells another of itself, to take part in raft.

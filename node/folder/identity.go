@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -56,6 +57,8 @@ type Identity struct {
 	Level     int               `json:"level,omitempty"`     // the group's feature level, if above the first
 	Starts    map[string]uint64 `json:"starts,omitempty"`    // number of every member's last start, by node id
 	StartsAt  uint64            `json:"starts_at,omitempty"` // log index that Starts is as of
+	// StartsSum is of those two, by which other members are sent away for good. Write makes it; earlier programs leave it out.
+	StartsSum string `json:"starts_sum,omitempty"`
 
 	Found map[string][]netip.Addr `json:"found,omitempty"` // what the host names in these addresses last stood for
 }
@@ -126,12 +129,23 @@ func ReadIdentity(dir string) (Identity, error) {
 	if id.Format < 1 || !slices.Contains([]string{StateForming, StateJoining, StateRestoring, StateMember}, id.State) {
 		return id, fault.New(fault.Damaged, fmt.Sprintf("%s has format %d and state %q, which no program writes%s", filepath.Join(dir, IdentityFile), id.Format, id.State, remedy))
 	}
+	if id.StartsSum != "" && id.StartsSum != id.sumOfStarts() {
+		return id, fault.New(fault.Damaged, filepath.Join(dir, IdentityFile)+` has changed since it was written: take "starts", "starts_at" and "starts_sum" out of it, and start again`)
+	}
 	return id, nil
+}
+
+// sumOfStarts is "" where none are known.
+func (id Identity) sumOfStarts() string {
+	if len(id.Starts) == 0 && id.StartsAt == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, id.Starts, id.StartsAt))) // fmt sorts a map
 }
 
 // Write keeps it in a data folder, on disk when it returns.
 func (id Identity) Write(dir string) error {
-	id.Format = 1
+	id.Format, id.StartsSum = 1, id.sumOfStarts()
 	if id.Level = id.GroupLevel(); id.Level == command.FirstLevel {
 		id.Level = 0
 	} else {

@@ -131,7 +131,7 @@ func (c *Credentials) Store(folder string) error {
 	return nil
 }
 
-// LoadCredentials reads what Store has written.
+// LoadCredentials reads what Store has written. The error has the code DAMAGED.
 func LoadCredentials(folder string) (*Credentials, error) {
 	trust, err := os.ReadFile(filepath.Join(folder, trustFile))
 	if err != nil {
@@ -149,7 +149,11 @@ func LoadCredentials(folder string) (*Credentials, error) {
 	if err != nil {
 		return nil, fault.New(fault.Damaged, "the member's certificate cannot be read: "+err.Error())
 	}
-	return NewCredentials(revision, trusted, cert), nil
+	c := NewCredentials(revision, trusted, cert)
+	if c.Issuer == nil {
+		return nil, fault.New(fault.Damaged, certFile+" is signed by no authority that this member trusts")
+	}
+	return c, nil
 }
 
 // parseTrust reads what Store has written.
@@ -165,6 +169,10 @@ func parseTrust(text []byte) (revision uint64, trusted []*x509.Certificate, err 
 			break
 		}
 		ca, err := x509.ParseCertificate(b.Bytes)
+		if err == nil {
+			// Changed by a bit it may still let members in, and be none of the group's by its fingerprint: nothing would be renewed.
+			err = ca.CheckSignatureFrom(ca)
+		}
 		if err != nil {
 			return 0, nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -42,6 +43,21 @@ func TestCredentialsOutliveTheProcess(t *testing.T) {
 	}
 	if c.Revision != 7 || c.IssuedBy() != Fingerprint(ca.Cert.Raw) || !c.Trusts(Fingerprint(former.Cert.Raw)) {
 		t.Errorf("of revision %d, by %s", c.Revision, c.IssuedBy())
+	}
+
+	for _, name := range []string{trustFile, memberFile} {
+		path := filepath.Join(folder, name)
+		good, err := os.ReadFile(path)
+		must(t, err)
+		for at := len(revisionLine) + 2; at < len(good); at += 7 {
+			bad := slices.Clone(good)
+			bad[at] ^= 1
+			must(t, os.WriteFile(path, bad, 0o600))
+			if read, err := LoadCredentials(folder); err == nil && (!read.Cert.Leaf.Equal(c.Cert.Leaf) || read.IssuedBy() != c.IssuedBy()) {
+				t.Errorf("%s is taken with a bit of byte %d turned over", name, at)
+			}
+		}
+		must(t, os.WriteFile(path, good, 0o600))
 	}
 
 	must(t, os.WriteFile(filepath.Join(folder, trustFile), []byte("half"), 0o600))

@@ -413,7 +413,7 @@ func TestLeftoversAreReaped(t *testing.T) {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	if got := strings.Join(names, " "); got != lockName+" "+dataName+" keep.txt" {
+	if got := strings.Join(names, " "); got != lockName+" "+dataName+" "+listSumName+" keep.txt" {
 		t.Errorf("files: %s", got)
 	}
 }

@@ -60,6 +60,7 @@ func Compact(dir string, opt CompactOptions) (*CompactReport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("compacting: %w", errors.Join(err, removeIfThere(tmp)))
 	}
+	noteList(path)
 	// What it had, if anything, is in the new file.
 	if err := removeIfThere(filepath.Join(dir, journalName)); err != nil {
 		return nil, fmt.Errorf("compacting: %w", err)

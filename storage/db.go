@@ -243,13 +243,17 @@ func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err
 	done := db.watch(what, db.opt.CommitTimeout)
 	defer done()
 	defer turnFault(&err)()
-	return db.file.bolt.Update(func(tx *bbolt.Tx) error {
+	err = db.file.bolt.Update(func(tx *bbolt.Tx) error {
 		if err := fn(tx); err != nil {
 			return err // the file stays as it is, listed or not
 		}
 		db.file.bolt.NoFreelistSync = !listed
 		return nil
 	})
+	if err == nil {
+		noteList(db.file.path)
+	}
+	return err
 }
 
 // saved is what a restart would find.
@@ -364,6 +368,7 @@ func (db *DB) openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
+	noteList(path) // it is as it was, or nobody knows better
 	f.damaged, f.cache = db.damaged, newPageCache(db.opt.pager, &db.waits)
 	if db.opt.light {
 		f.bolt.NoSync, f.bolt.AllocSize = true, 1<<15

@@ -30,10 +30,10 @@ func (db *DB) spareList() bool {
 	return true
 }
 
-// writeList brings the list into the data file, if it lacks there. With ErrNoRoom
+// writeList brings the list into the data file, if it lacks there or has changed. With ErrNoRoom
 // nothing has happened; other errors are fatal. The caller holds disk.
 func (db *DB) writeList() error {
-	if !db.file.unlisted() {
+	if !db.file.needsList() {
 		return nil
 	}
 	size := int64(db.file.bolt.Stats().FreelistInuse)
@@ -50,8 +50,11 @@ func (db *DB) writeList() error {
 // unlisted says whether the last transaction wrote no list. It is for who writes the file.
 func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
 
+// needsList says whether there is none on disk that could be believed.
+func (f *file) needsList() bool { return f.unlisted() || listHasChanged(f.path) }
+
 // relist gives a data file that nobody has open its list, if a crash has left it
-// without. That reads all of it, and ErrDamaged says what was wrong with its pages;
+// without or the disk has changed it. That reads all of it, and ErrDamaged says what was wrong with its pages;
 // a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
 // once for each page, keeps all their numbers in a map, and ends the process at damage.
 func relist(path string, opt Options) (err error) {
@@ -61,8 +64,13 @@ func relist(path string, opt Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	m, ok := findBoltMeta(f)
-	if !ok || m.freelist != noList {
+	switch {
+	case !ok:
 		return nil // bbolt tells what is wrong with a head that is not understood
+	case listHasChanged(path):
+		opt.Logger.Warn("the disk has changed the list of the data file's free pages: it is made anew")
+	case m.freelist != noList:
+		return nil
 	}
 	started := time.Now()
 	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
@@ -80,6 +88,7 @@ func relist(path string, opt Options) (err error) {
 		err = writeSynced(f, head, at)
 	}
 	if err == nil {
+		noteList(path)
 		opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
 	}
 	return err

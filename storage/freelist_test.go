@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -314,4 +315,48 @@ func TestTheListOfADamagedFile(t *testing.T) {
 	if r, err := Check(dir, CheckOptions{}); err != nil || len(r.Damage) != 1 || !listed(t, dir) {
 		t.Errorf("checked: %v, %+v", err, r)
 	}
+}
+
+// With a page in it that is used, the list would have a checkpoint write over rows, a stream send zeros for
+// them, and holes be made where they are.
+func TestAListThatTheDiskHasChangedIsNotBelieved(t *testing.T) {
+	t.Parallel()
+	c := newCrowded(t)
+	c.free.Store(1 << 30)
+	c.rewrite()
+	change := func(dir string) {
+		f, err := os.OpenFile(filepath.Join(dir, dataName), os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		m, _ := findBoltMeta(f)
+		free, err := m.freeSpans(f)
+		if err == nil { // the last of the first free pages becomes the one behind them
+			at := int64(m.freelist)*m.pageSize + pageHeader + 8*((free[0].to-free[0].from)/m.pageSize-1)
+			_, err = f.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(free[0].to/m.pageSize)), at)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	stopped := c.crash()
+	change(stopped)
+	if err := openDB(t, stopped, Options{Logger: c.opt.Logger}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(stopped, listSumName)); err != nil { // or the check would mend it
+		t.Fatal(err)
+	}
+	c.whole(stopped)
+
+	change(c.dir)
+	if _, err := receive(tempDB(t, Options{ClusterID: "g", light: true}), sendAll(t, c.DB), nil); err != nil {
+		t.Errorf("a stream: %v", err)
+	}
+	change(c.dir)
+	if _, err := c.GiveBack(noLimit); err != nil {
+		t.Fatal(err)
+	}
+	c.whole(c.crash())
 }

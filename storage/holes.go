@@ -88,7 +88,7 @@ func (db *DB) unread() ([]span, error) {
 	if !holesHelp(db.file.raw) || db.file.bolt.Stats().OpenTxN > 1 { // one is everybody's, of the last state
 		return nil, nil
 	}
-	if db.file.unlisted() {
+	if db.file.needsList() {
 		if err := db.writeList(); errors.Is(err, ErrNoRoom) {
 			return nil, nil
 		} else if err != nil {

@@ -84,9 +84,11 @@ func (db *DB) wholeBase() (*base, error) {
 		if err := db.waitSettled(); err != nil {
 			return nil, err
 		}
+		changed := listHasChanged(db.Path())
 		db.mu.RLock()
 		b, closed := db.base, db.closed
-		if !closed && b.writing == 0 && !b.unlisted {
+		listed := !b.unlisted && !changed
+		if !closed && b.writing == 0 && listed {
 			b.retain()
 		}
 		db.mu.RUnlock()
@@ -94,7 +96,7 @@ func (db *DB) wholeBase() (*base, error) {
 		case closed:
 			return nil, ErrClosed
 		case b.writing != 0:
-		case !b.unlisted:
+		case listed:
 			return b, nil
 		default:
 			if err := db.listForStream(); err != nil {

@@ -3,15 +3,13 @@ package storage
 import (
 	"bytes"
 	"fmt"
-
-	"go.etcd.io/bbolt"
 )
 
 // fileCursor is a cursor over the rows of a data file. A nil key is the end, or, if gaveUp
 // says so, where its reader would have to wait for the disk.
 type fileCursor struct {
 	rows    *fileRows
-	c       *bbolt.Cursor
+	c       rowCursor
 	last    []byte // the row given before
 	lookout lookout
 	gaveUp  bool

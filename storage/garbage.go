@@ -133,8 +133,11 @@ func (g *garbage) each(prefix []byte, fn func(key, stored []byte) bool) bool {
 
 // value takes the sum off a stored value. If it is wrong, no more is found.
 func (g *garbage) value(key, stored []byte) (value []byte, ok bool) {
-	value, g.err = unsealed(key, stored)
-	return value, g.err == nil
+	value, err := unsealed(key, stored)
+	if err != nil {
+		g.err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return value, err == nil
 }
 
 // named finds what the rows of a kind name, and these.

@@ -244,7 +244,7 @@ func turnFault(err *error) func() {
 	return func() {
 		debug.SetPanicOnFault(before)
 		if p := recover(); p != nil {
-			*err = fmt.Errorf("its structure is damaged: %v", p)
+			*err = fmt.Errorf("%w: its structure is damaged: %v", ErrDamaged, p)
 		}
 	}
 }

@@ -200,7 +200,7 @@ func elements(b []byte) (out []element, leaf bool, err error) {
 	return out, leaf, nil
 }
 
-// subtree is a page with all below. Its keys are at or above from and below to; nil: any.
+// subtree is a page with all below. Its keys begin with from and are below to; nil: any.
 type subtree struct {
 	page     uint64
 	from, to []byte
@@ -251,7 +251,7 @@ func (r *fileReader) tree(t subtree, fn func(element)) {
 
 func inOrder(all []element, from, to []byte) error {
 	for i, e := range all {
-		if i == 0 && bytes.Compare(e.key, from) < 0 || i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0 || to != nil && bytes.Compare(e.key, to) >= 0 {
+		if i == 0 && from != nil && !bytes.Equal(e.key, from) || i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0 || to != nil && bytes.Compare(e.key, to) >= 0 {
 			return fmt.Errorf("%.80q is not in order", e.key)
 		}
 	}

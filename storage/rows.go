@@ -26,20 +26,23 @@ func rowSum(key, value []byte) uint32 {
 // them. Any number of goroutines may read.
 //
 // It proves what it answers: a row by its sum; that there is no row by the
-// sums and the order of the rows on both sides of the gap.
+// sums and the order of the rows on both sides of the gap, and by the way to them (walker.go).
 type fileRows struct {
 	bucket  *bbolt.Bucket
 	tree    tree        // of the bucket
 	damaged func(error) // is told of damage, and does not return
-	cursors sync.Pool   // of *bbolt.Cursor: one costs four allocations
+	cursors sync.Pool   // of rowCursor: one costs four allocations
 	leads   leads
 }
 
-func (r *fileRows) cursor() *bbolt.Cursor {
-	if c, ok := r.cursors.Get().(*bbolt.Cursor); ok {
+func (r *fileRows) cursor() rowCursor {
+	if c, ok := r.cursors.Get().(rowCursor); ok {
 		return c
 	}
-	return r.bucket.Cursor()
+	if r.tree.mapped == nil {
+		return r.bucket.Cursor()
+	}
+	return &walker{tree: &r.tree, damaged: r.damaged}
 }
 
 // Get gives the value of a row, nil if there is none. It is not done if the reader
@@ -74,7 +77,7 @@ func (r *fileRows) reach(key []byte, p patience) bool {
 
 // absent checks that key belongs between the row at k, where c stands, and
 // the row before.
-func (r *fileRows) absent(c *bbolt.Cursor, key, k, v []byte) {
+func (r *fileRows) absent(c rowCursor, key, k, v []byte) {
 	var before, value []byte
 	if k == nil {
 		before, value = c.Last()
@@ -115,8 +118,9 @@ func unsealed(key, stored []byte) ([]byte, error) {
 // rowWriter puts rows into the rows of a transaction that writes.
 type rowWriter struct {
 	bucket *bbolt.Bucket
-	tree   tree   // of the bucket
-	memory []byte // the last piece for values with their sums; all are used until the end of the transaction
+	tree   tree     // of the bucket
+	leaf   leafKeys // of the row before
+	memory []byte   // the last piece for values with their sums; all are used until the end of the transaction
 }
 
 // newRowWriter gives a writer of the rows, with memory to use for their values.
@@ -167,7 +171,12 @@ func (w *rowWriter) expect(rows []row, most int64) (n int, size int64) {
 }
 
 // put writes a row, or removes it if the value is nil.
-func (w *rowWriter) put(key, value []byte) error {
+func (w *rowWriter) put(key, value []byte) (err error) {
+	if !w.leaf.has(key) {
+		if w.leaf, err = w.tree.soundLeaf(key); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+	}
 	if value == nil {
 		return w.bucket.Delete(key)
 	}

@@ -355,8 +355,15 @@ func (n *node) key(i int) []byte {
 
 // row gives the key of an element of a leaf, and its value with the sum.
 func (n *node) row(i int) (key, stored []byte) {
-	key, s := n.key(i), n.place(i, true)
-	return key, n.bytes[s.from-n.from : s.to-n.from][len(key):]
+	rest, order := n.bytes[pageHeader+i*elementSize:], binary.NativeEndian
+	head := (*[elementSize]byte)(rest)
+	cut := func(length []byte) (part []byte) {
+		end := min(uint64(order.Uint32(length)), uint64(len(rest)))
+		part, rest = rest[:end:end], rest[end:]
+		return part
+	}
+	cut(head[4:])
+	return cut(head[8:]), cut(head[12:])
 }
 
 // child is the page that an element of a branch points to.

@@ -1,0 +1,143 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Rows have sums; what leads to them has none. Whatever bit of that turns over, nobody is told that a row is not
+// there, by Get or by a walk in either direction, and no checkpoint makes it true.
+func TestNobodyIsLedPastARow(t *testing.T) {
+	t.Parallel()
+	if systemPager() == nil {
+		t.Skip("pages are not looked at on this system")
+	}
+	var keys []string
+	from := tempDB(t, Options{light: true})
+	b := from.Begin()
+	for i := range 300 { // so long that there are three levels
+		keys = append(keys, fmt.Sprintf("key%s%03d", strings.Repeat("-", 200), 2*i))
+		b.Set([]byte(keys[i]), []byte("old"))
+	}
+	b.Commit(State{Index: 1, Term: 1})
+	checkpoint(t, from)
+	good, err := os.ReadFile(from.Path())
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := memDir(t)
+	for _, at := range leadingBytes(t, &from.base.rows.tree) {
+		for _, bit := range []byte{1, 2} {
+			bad := bytes.Clone(good)
+			bad[at] ^= bit
+			for name, use := range map[string]func(*DB) []string{"Get": getsOf(keys), "up": ascending, "down": descending, "write": writtenBeside(keys)} {
+				if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, dataName), bad, 0o600)); err != nil {
+					t.Fatal(err)
+				}
+				if got, damaged := usedDamaged(dir, use); !damaged && !slices.Equal(got, keys) {
+					t.Errorf("bit %d of byte %d of page %d: %s has %d rows of %d", bit, at%boltPage, at/boltPage, name, len(got), len(keys))
+				}
+			}
+		}
+	}
+}
+
+// leadingBytes are the places of a file that say what and how much is in the root, in a branch and in a leaf, and where some of their children are.
+func leadingBytes(t *testing.T, tree *tree) (places []int64) {
+	depth := 0
+	for page := tree.root; ; depth++ {
+		n, _ := nodeAt(tree.mapped, int64(page)*boltPage, boltPage)
+		places = append(places, n.from, n.from+8, n.from+10, n.from+12)
+		if n.leaf {
+			break
+		}
+		for _, i := range []int{0, 1, n.count - 1} {
+			// A page that is below itself bbolt follows for ever, in search of garbage.
+			if child := n.child(i); !slices.ContainsFunc([]uint64{1, 2}, func(bit uint64) bool { return child^bit == page || child^bit == tree.root }) {
+				places = append(places, n.from+int64(pageHeader+i*elementSize+8))
+			}
+			places = append(places, n.place(i, false).to-2)
+		}
+		page = n.child(1)
+	}
+	if depth < 2 || binary.NativeEndian.Uint16([]byte{1, 0}) != 1 {
+		t.Fatalf("the tree has %d levels of branches, or its numbers are the other way round", depth)
+	}
+	return places
+}
+
+// usedDamaged gives the keys that a use of a table finds, or that it has met damage.
+func usedDamaged(dir string, use func(*DB) []string) (keys []string, damaged bool) {
+	failed := make(chan error, 100)
+	db, err := Open(dir, Options{light: true, MapSize: 1 << 26, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed <- err }})
+	if err != nil {
+		return nil, errors.Is(err, ErrDamaged)
+	}
+	db.hasty.Add(1)
+	defer func() {
+		_ = recover()
+		_ = db.Close()
+		damaged = len(failed) > 0 && errors.Is(<-failed, ErrDamaged)
+	}()
+	return use(db), false
+}
+
+func found(db *DB, look func(r Reader, add func(key, _ []byte) bool)) (keys []string) {
+	s, err := db.Snapshot()
+	if err != nil {
+		panic(err)
+	}
+	defer s.Close()
+	look(s, func(key, _ []byte) bool { keys = append(keys, string(key)); return true })
+	return keys
+}
+
+func getsOf(keys []string) func(*DB) []string {
+	return func(db *DB) []string {
+		return found(db, func(r Reader, add func(_, _ []byte) bool) {
+			for _, key := range keys {
+				if _, ok := r.Get([]byte(key)); ok {
+					add([]byte(key), nil)
+				}
+			}
+		})
+	}
+}
+
+func ascending(db *DB) []string {
+	return found(db, func(r Reader, add func(_, _ []byte) bool) { r.Ascend([]byte("key"), []byte("kez"), add) })
+}
+
+func descending(db *DB) []string {
+	keys := found(db, func(r Reader, add func(_, _ []byte) bool) { r.Descend([]byte("key"), nil, add) })
+	slices.Reverse(keys)
+	return keys
+}
+
+// writtenBeside has each leaf written anew without reading it, and gives what is there then.
+func writtenBeside(keys []string) func(*DB) []string {
+	return func(db *DB) []string {
+		b := db.Begin()
+		for i := 0; i < len(keys); i += 4 {
+			b.Set([]byte(keys[i]), []byte("new"))
+		}
+		b.Commit(State{Index: 2, Term: 1})
+		c, err := db.Freeze()
+		if err != nil {
+			panic(err)
+		}
+		defer c.Release()
+		if err := c.Write(Meta{Index: 2, Term: 1}); err != nil {
+			panic(err)
+		}
+		return ascending(db)
+	}
+}

@@ -94,7 +94,7 @@ type Options struct {
 	wire  func(transport.Wire) transport.Wire // around raft's network; nil: nothing, tests lose and delay there
 	store func(raft.LogStore) raft.LogStore   // around the log's files; nil: nothing, tests hold them up
 
-	recovering *Recovered // if there is one, a member whose log is gone or damaged is opened all the same, and says so here
+	recovering *Recovered // not nil: a member whose log is gone or damaged is opened all the same, and notes the damage here
 }
 
 // Limits bound what waits and what is kept. Zero values take the defaults.

@@ -124,7 +124,7 @@ func (m *machine) openLog(n *Node) error {
 	return n.errForgotten("this member's log is gone, as if " + dir + " was emptied or its disk is not mounted")
 }
 
-// mendLog makes the log fit to be opened. One that is damaged only for who recovers: he goes on with what is there.
+// mendLog makes the log fit to be opened. A damaged one is refused, unless somebody recovers: he goes on with what is there.
 func (m *machine) mendLog(n *Node, dir string) error {
 	err := raftfsm.MendLog(dir)
 	if !errors.Is(err, raftfsm.ErrLogDamaged) {

@@ -243,7 +243,11 @@ func turnFault(err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
 		debug.SetPanicOnFault(before)
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case interface{ Addr() uintptr }: // no ErrDamaged, which outlasts the process: the disk may be away for a moment
+			*err = fmt.Errorf("a part of it cannot be read, or its structure is damaged: %v", p)
+		default:
 			*err = fmt.Errorf("%w: its structure is damaged: %v", ErrDamaged, p)
 		}
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"flag"
+	"os"
 	"runtime"
 	"strconv"
 	"testing"
@@ -15,3 +16,6 @@ func TestMain(m *testing.M) {
 	}
 	m.Run()
 }
+
+// thorough says whether this is the battery (make damage), which tries many times as much.
+func thorough() bool { return os.Getenv("PARLOR_DAMAGE") != "" }

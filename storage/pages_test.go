@@ -49,7 +49,7 @@ func TestAnyBitOfATableMayTurnOver(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	pageSize := boltPage
 	for at := 0; at < len(good); at++ {
-		if at%pageSize >= pageHeader && rng.IntN(50) > 0 {
+		if at%pageSize >= pageHeader && rng.IntN(50) > 0 || !thorough() && rng.IntN(4) > 0 {
 			continue
 		}
 		bad := bytes.Clone(good)

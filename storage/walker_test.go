@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -139,5 +141,41 @@ func writtenBeside(keys []string) func(*DB) []string {
 			panic(err)
 		}
 		return ascending(db)
+	}
+}
+
+// What a walker asks of pages bbolt does not promise, and a member that takes a sound table for damaged ends. So trees
+// of all shapes are grown and cut down: each must pass, and read as it was written.
+func TestWhatBoltWritesIsSound(t *testing.T) {
+	t.Parallel()
+	rounds := 30
+	if thorough() {
+		rounds = 1500
+	}
+	for _, long := range []int{0, 300, MaxKey - 10} {
+		rng := rand.New(rand.NewPCG(1, uint64(long)))
+		db := openDB(t, memDir(t), Options{light: true, CompactBytes: -1, Logger: slog.New(slog.DiscardHandler)})
+		db.hasty.Add(1)
+		there := map[string]bool{}
+		for round := range rounds {
+			b, from, each, removes := db.Begin(), rng.IntN(1000), 1+rng.IntN(3), rng.IntN(2) == 0
+			for i := max(from-300, 0); i < from+rng.IntN(600); i += each {
+				key := fmt.Sprintf("key%04d%s", i, strings.Repeat("-", i*i%(long+1)))
+				if delete(there, key); removes {
+					b.Delete([]byte(key))
+				} else {
+					b.Set([]byte(key), make([]byte, rng.IntN(1<<rng.IntN(14))))
+					there[key] = true
+				}
+			}
+			b.Commit(State{Index: uint64(round + 1), Term: 1})
+			checkpoint(t, db)
+			if want := slices.Sorted(maps.Keys(there)); !slices.Equal(ascending(db), want) || !slices.Equal(descending(db), want) {
+				t.Fatalf("keys of up to %d bytes, round %d: other rows are read than were written", long, round)
+			}
+		}
+		if err := errors.Join(CheckPages(db.Path()), db.Close()); err != nil {
+			t.Error(err)
+		}
 	}
 }

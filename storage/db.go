@@ -346,7 +346,6 @@ func (db *DB) start(b *base, j *journal) {
 	db.saved = saved{b.state, b.meta}
 	db.recent, db.counts = db.opt.newRecent(), new(counts)
 	if j == nil {
-		db.account()
 		db.settle()
 		db.considerWarming()
 		db.disk.Lock()

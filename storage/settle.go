@@ -42,6 +42,7 @@ func (db *DB) finish(j *journal) {
 // settle says that the data file holds a whole checkpoint as readers see it. The
 // caller holds mu, or nobody else knows the table yet.
 func (db *DB) settle() {
+	db.account() // first: who is woken may ask what the file holds, without mu
 	if !isClosed(db.settled) {
 		close(db.settled)
 	}

@@ -193,6 +193,9 @@ func (g *group) open(dir, cluster string) *Node {
 	o.Cluster = cluster
 	n, err := Open(o)
 	must(g.t, err)
+	if raced {
+		mindMoves(n)
+	}
 	g.t.Cleanup(func() {
 		if n.ctx.Err() == nil {
 			n.stop()

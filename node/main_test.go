@@ -11,7 +11,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// The stories here wait for elections and timeouts for half of their time. -parallel overrides this.
-	if slowness == 1 {
+	if !raced {
 		if err := flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))); err != nil {
 			panic(err)
 		}

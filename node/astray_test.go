@@ -256,7 +256,7 @@ func TestAMemberThatIsFarAheadByARestoreIsNotReadFromAndComesBack(t *testing.T) 
 	}
 
 	b.island.lose(0, 0)
-	if why := <-ended; !strings.Contains(why.Error(), "start this node again") {
+	if why := receive(t, "the member to end", ended); !strings.Contains(why.Error(), "start this node again") {
 		t.Fatalf("it ends with %v", why)
 	}
 	b.again(b.astray[0])

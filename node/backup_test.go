@@ -69,7 +69,7 @@ func restoreNew(t testing.TB, g *group, file []byte) (Restored, *Node, error) {
 		return r, nil, err
 	}
 	n := g.start(dir)
-	must(t, n.WaitReady(t.Context()))
+	waitReady(t, n)
 	return r, n, nil
 }
 
@@ -153,7 +153,7 @@ func TestARunningGroupGoesBackToABackup(t *testing.T) {
 		}
 		g.restart(i, dir)
 	}
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "order"); got != "as in the backup" {
 		t.Errorf("after a restart: %q", got)
 	}

@@ -27,7 +27,7 @@ func TestAGroupIsFormedOnce(t *testing.T) {
 	wantCode(t, err, fault.Formed)
 
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 }
 
 func TestTwoProcessesCannotShareAFolder(t *testing.T) {
@@ -104,7 +104,7 @@ func TestAnInterruptedInitStartsOver(t *testing.T) {
 	must(t, err)
 	g.members = []*Node{g.start(dir)}
 	defer g.kill(0)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 }
 
 func TestAMemberNeedsAnAddressThatOthersCanReach(t *testing.T) {

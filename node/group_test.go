@@ -177,7 +177,7 @@ func form(t testing.TB, n int, tune func(*Options)) *group {
 	must(t, err)
 	g.token = formed.JoinToken
 	g.members = append(g.members, g.start(dir))
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	for len(g.members) < n {
 		g.join()
 	}
@@ -289,10 +289,32 @@ func (g *group) follower() int {
 	return -1
 }
 
+// inVain is far more than anything takes that a story waits for: the machine may be busy.
+const inVain = time.Minute
+
+// waitReady fails the test if a member does not become ready.
+func waitReady(t testing.TB, m *Node) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), inVain)
+	defer cancel()
+	must(t, m.WaitReady(ctx))
+}
+
+// receive gives what comes next on a channel, and fails the test if nothing does.
+func receive[T any](t testing.TB, what string, from <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-from:
+	case <-time.After(inVain):
+		t.Fatalf("waited in vain for %s", what)
+	}
+	return v
+}
+
 // wait waits for a condition, and fails the test if it does not come.
 func (g *group) wait(what string, cond func() bool) {
 	g.t.Helper()
-	limit := time.After(60 * time.Second) // far more than it takes: the machine may be busy
+	limit := time.After(inVain)
 	for !cond() {
 		select {
 		case <-time.After(5 * time.Millisecond):

@@ -144,7 +144,7 @@ func TestReadersHaveTheLeadersTimeEverywhere(t *testing.T) {
 	g.kill(i)
 	time.Sleep(300 * time.Millisecond) // that the restarted one knows nothing of
 	g.restart(i, dir)
-	must(t, g.members[i].WaitReady(t.Context()))
+	waitReady(t, g.members[i])
 	now := func(m *Node) (ms int64) {
 		must(t, m.ReadIndex(t.Context()))
 		must(t, m.View(func(tx *keyspace.Tx) error { ms = tx.Now(); return nil }))

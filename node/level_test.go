@@ -53,7 +53,7 @@ func (g *group) upgrade(p *programs, i int, newer bool) {
 	p.install(filepath.Base(dir), newer)
 	must(g.t, g.members[i].Close(g.t.Context()))
 	g.restart(i, dir)
-	must(g.t, g.members[i].WaitReady(g.t.Context()))
+	waitReady(g.t, g.members[i])
 }
 
 func (g *group) finalize(m *Node) error {
@@ -85,7 +85,7 @@ func (g *group) refusesOlder(p *programs, i int) {
 	}
 	p.install(filepath.Base(dir), true)
 	g.restart(i, dir)
-	must(g.t, g.members[i].WaitReady(g.t.Context()))
+	waitReady(g.t, g.members[i])
 }
 
 // folderSum tells whether a folder's files are as they were.
@@ -139,7 +139,7 @@ func TestAnUpgradeOfThreeNodesIsFinalized(t *testing.T) {
 		t.Errorf("finalize is refused with %q", err)
 	}
 	g.restart(away, dir)
-	must(t, g.members[away].WaitReady(t.Context()))
+	waitReady(t, g.members[away])
 	u := g.members[away].Upgrade(t.Context())
 	if u.Level != 1 || u.Newest != 2 || !u.Ready || len(u.Members) != 3 || u.Members[0].Version != "2.0" {
 		t.Errorf("before it is finalized: %+v", u)
@@ -173,7 +173,7 @@ func TestAnUpgradeOfThreeNodesIsFinalized(t *testing.T) {
 	}
 	p.install("m3", true)
 	m3 := g.join()
-	must(t, m3.WaitReady(t.Context()))
+	waitReady(t, m3)
 	if m3.Level() != 2 {
 		t.Errorf("the new member is at level %d", m3.Level())
 	}
@@ -249,7 +249,7 @@ func TestAMemberStopsAtALevelThatItsProgramDoesNotHave(t *testing.T) {
 	g.upgrade(p, 0, true)
 	g.upgrade(p, 1, true)
 	must(t, g.members[0].write(t.Context(), raiseLevel(2)))
-	if why := <-said; !strings.Contains(why, "NEWER the group was raised to feature level 2") {
+	if why := receive(t, "the member to end", said); !strings.Contains(why, "NEWER the group was raised to feature level 2") {
 		t.Errorf("it says %q", why)
 	}
 	if level := g.members[2].Level(); level != 1 {
@@ -261,7 +261,7 @@ func TestAMemberStopsAtALevelThatItsProgramDoesNotHave(t *testing.T) {
 	g.do(g.members[1], "NEXT", "y")
 	p.install("m2", true)
 	g.restart(2, dir)
-	must(t, g.members[2].WaitReady(t.Context()))
+	waitReady(t, g.members[2])
 	g.do(g.members[2], "NEXT", "z")
 	if y, z := get(t, g.members[2], "y"), get(t, g.members[2], "z"); y != "2" || z != "2" {
 		t.Errorf("it has carried the commands out at levels %q and %q", y, z)
@@ -290,7 +290,7 @@ func TestAProgramThatIsTooNewIsRefused(t *testing.T) {
 	wantCode(t, err, fault.Older)
 	skipped.Store(false)
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 }
 
 // The formats of entries follow the levels: whoever makes another one must

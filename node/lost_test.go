@@ -86,7 +86,7 @@ func TestAMemberWhoseFilesAreGoneOrOlderDoesNotStart(t *testing.T) {
 	}
 
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	if got := get(t, g.members[f], "x"); got != "acknowledged" {
 		t.Errorf("with all its files, the member has %q", got)
 	}
@@ -143,7 +143,7 @@ func TestALoneMemberWhoseLogIsDamagedKeepsWhatIsWhole(t *testing.T) {
 		r, err := g.recoverAlone(damaged)
 		must(t, err)
 		g.restart(0, damaged)
-		must(t, g.members[0].WaitReady(t.Context()))
+		waitReady(t, g.members[0])
 		if got := get(t, g.members[0], "x"); !strings.HasPrefix(got, fmt.Sprintf("write %02d", c.left)) || r.Damage == "" {
 			t.Errorf("%s: a recovery tells of %q and leaves %.8q", name, r.Damage, got)
 		}

@@ -281,7 +281,7 @@ func TestAMemberThatIsNotTakenInSaysWhyOnce(t *testing.T) {
 		_ = asked.Remove(t.Context(), gone, false)
 		return asked.isRemoved(gone)
 	})
-	must(t, m.WaitReady(t.Context()))
+	waitReady(t, m)
 	if n := why(); n != 1 {
 		t.Errorf("it said why %d times", n)
 	}

@@ -167,7 +167,7 @@ func TestADrainedMemberDoesNotLeadUntilItIsResumed(t *testing.T) {
 	}
 	// Nobody hands over to it while it is drained: on a busy machine any member
 	// may win an election by itself, so what counts is who is chosen.
-	must(t, m.WaitReady(t.Context()))
+	waitReady(t, m)
 	if heir, err := g.members[next].heir(t.Context(), ""); err == nil && string(heir.ID) == m.NodeID() {
 		t.Error("a drained member was chosen to lead")
 	}

@@ -21,7 +21,7 @@ func TestAMemberWhoseCertificateIsLostMakesAnother(t *testing.T) {
 		func() error { return os.Truncate(filepath.Join(pki, "node.pem"), 100) },
 		func() error { return os.Truncate(filepath.Join(pki, "ca.crt"), 0) },
 	} {
-		must(t, g.members[f].WaitReady(t.Context()))
+		waitReady(t, g.members[f])
 		must(t, g.members[f].Close(t.Context()))
 		must(t, mishap())
 		g.restart(f, dir)
@@ -43,7 +43,7 @@ func TestANewMemberWhoseCertificateIsLostAsksForAnother(t *testing.T) {
 	_, err = RenewBy(t.Context(), o.Dir, g.members[0].Cluster(), g.token)
 	must(t, err)
 	g.members = append(g.members, g.start(o.Dir))
-	must(t, g.members[1].WaitReady(t.Context()))
+	waitReady(t, g.members[1])
 }
 
 func TestTheOnlyMemberRecoversWithoutItsIdentity(t *testing.T) {
@@ -66,7 +66,7 @@ func TestTheOnlyMemberRecoversWithoutItsIdentity(t *testing.T) {
 		must(t, os.RemoveAll(r.Saved))
 		g.restart(0, o.Dir)
 		m := g.members[0]
-		must(t, m.WaitReady(t.Context()))
+		waitReady(t, m)
 		if got := get(t, m, "n"); got != strconv.Itoa(i+1) || m.NodeID() != id {
 			t.Errorf("member %s has %q", m.NodeID(), got)
 		}

@@ -130,7 +130,7 @@ func TestAFollowerWhoseStateDiffersServesNobodyUntilItIsReseeded(t *testing.T) {
 	if done.From == bad.NodeID() || done.Bytes == 0 {
 		t.Errorf("reseeded: %+v", done)
 	}
-	must(t, bad.WaitReady(t.Context()))
+	waitReady(t, bad)
 	if got := get(t, bad, "y"); got != "what all have" {
 		t.Errorf("after the reseed it has %q", got)
 	}
@@ -138,7 +138,7 @@ func TestAFollowerWhoseStateDiffersServesNobodyUntilItIsReseeded(t *testing.T) {
 	g.converge()
 	g.kill(f) // and the new state is what it starts from
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	if g.members[f].Quarantined() != nil || get(t, g.members[f], "n") != "4" {
 		t.Errorf("after a restart: %v, n = %s", g.members[f].Quarantined(), get(t, g.members[f], "n"))
 	}
@@ -261,7 +261,7 @@ func TestAMemberThatCannotStartIsReseededWhileItIsStopped(t *testing.T) {
 		t.Errorf("put aside: %v", aside)
 	}
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	if got := get(t, g.members[f], "x"); got != "kept" {
 		t.Errorf("it has %q", got)
 	}

@@ -20,7 +20,7 @@ func TestAGroupOutlivesItsNameServer(t *testing.T) {
 		m.id.Cluster = addr // rather than by moving it, for which the system's name server is asked
 		must(t, m.id.Write(m.opt.Dir))
 		g.restart(i, m.opt.Dir)
-		must(t, g.members[i].WaitReady(t.Context()))
+		waitReady(t, g.members[i])
 	}
 	for _, m := range g.members {
 		g.wait("each folder to know all three names", func() bool {

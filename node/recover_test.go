@@ -50,7 +50,7 @@ func TestOneOfThreeIsLeftAndGoesOn(t *testing.T) {
 	}
 	g.restart(1, dirs[1])
 	m := g.members[1]
-	must(t, m.WaitReady(t.Context()))
+	waitReady(t, m)
 	for _, key := range []string{"by0", "by1", "by2", "late"} {
 		if got := get(t, m, key); got != "kept" {
 			t.Errorf("%s is %q", key, got)
@@ -110,7 +110,7 @@ func TestAKeptMemberTakesTheRecoveredState(t *testing.T) {
 		t.Errorf("it says %+v", r)
 	}
 	g.restart(behind, dirs[behind])
-	must(t, g.members[behind].WaitReady(t.Context()))
+	waitReady(t, g.members[behind])
 	g.do(g.members[behind], "SET", "y", "new")
 	g.restart(ahead, dirs[ahead])
 	g.waitVoters(2)
@@ -149,7 +149,7 @@ func TestWrongUseOfRecoverChangesNothing(t *testing.T) {
 	wantCode(t, err, fault.NotFormed)
 
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "x"); got != "1" || g.members[0].epoch() != before {
 		t.Errorf("x is %q, the epoch %q, it was %q", got, g.members[0].epoch(), before)
 	}
@@ -175,7 +175,7 @@ func TestRecoveringIsInterrupted(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Join(dir, folder.Log)))
 	must(t, folder.Copy(t.Context(), filepath.Join(before, folder.Log), filepath.Join(dir, folder.Log)))
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "filled"); got != "10" || g.members[0].epoch() != first {
 		t.Errorf("it reads %q in epoch %q, not 10 in %q", got, g.members[0].epoch(), first)
 	}
@@ -218,7 +218,7 @@ func TestTheCopyOfBeforeMayBeInTheFolder(t *testing.T) {
 		must(t, os.RemoveAll(save))
 	}
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "x"); got != "1" {
 		t.Errorf("x is %q", got)
 	}

@@ -80,7 +80,7 @@ func TestAMemberThatWasAwayTooLongIsSentASnapshot(t *testing.T) {
 	heard := make(chan []string, 1000)
 	cancel := g.members[f].Watch(func(touched []string) { heard <- touched })
 	defer cancel()
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	g.converge()
 	if epoch := g.members[f].db.Stats().Epoch; epoch != 1 {
 		t.Errorf("%d snapshots were installed", epoch)
@@ -166,7 +166,7 @@ func TestAGroupSurvivesARestartOfAll(t *testing.T) {
 		g.restart(i, dir)
 	}
 	for _, m := range g.members {
-		must(t, m.WaitReady(t.Context()))
+		waitReady(t, m)
 		if got := get(t, m, "filled"); got != "10" {
 			t.Errorf("member %s reads %q", m.opt.Name, got)
 		}

@@ -153,7 +153,7 @@ func TestAGroupThatWasSwitchedOffForAYearStarts(t *testing.T) {
 		g.restart(i, dir)
 	}
 	for _, m := range g.members {
-		must(t, m.WaitReady(t.Context()))
+		waitReady(t, m)
 		if got := get(t, m, "k"); got != "v" {
 			t.Errorf("after a year k is %q", got)
 		}
@@ -411,7 +411,7 @@ func TestAGroupOfTheFirstVersionsGoesOn(t *testing.T) {
 
 	g.restart(0, dir)
 	m = g.members[0]
-	must(t, m.WaitReady(t.Context()))
+	waitReady(t, m)
 	if c := g.certs(m); c.Revision != 0 || c.Authorities[0].Fingerprint != a.Signer {
 		t.Fatalf("it has the authorities %+v", c)
 	}

@@ -125,7 +125,8 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	w.mu.Lock()
 	w.slow[self], w.held = arrived, make(chan struct{})
 	w.mu.Unlock()
-	for first := <-arrived; <-arrived == first; {
+	heartbeat := func() raft.ServerID { return receive(t, "the answer to a heartbeat", arrived) }
+	for first := heartbeat(); heartbeat() == first; {
 	}
 
 	w.mu.Lock()
@@ -156,10 +157,10 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	close(w.held)
 	w.held = make(chan struct{})
 	w.mu.Unlock()
-	<-arrived // so raft has had the answers, and has sent another heartbeat
+	heartbeat() // so raft has had the answers, and has sent another heartbeat
 	w.mend()
 
-	if got := <-read; got != "after" {
+	if got := receive(t, "the reader", read); got != "after" {
 		t.Errorf("%q was read, %q had been acknowledged", got, "after")
 	}
 }

@@ -53,7 +53,7 @@ func TestTwoProcessesOnCopiesOfAFolderAreNoticed(t *testing.T) {
 		g.tune = d.tune
 		twin := g.startAt(dir, "127.0.0.1:0")
 		g.tune = nil
-		if why := <-d.said; !strings.Contains(why, "COPIED another process runs as member "+twin.NodeID()+", at "+address) {
+		if why := receive(t, "a denial", d.said); !strings.Contains(why, "COPIED another process runs as member "+twin.NodeID()+", at "+address) {
 			t.Errorf("the copy says %q", why)
 		}
 		twin.stop()
@@ -96,7 +96,7 @@ func TestAnOriginalThatIsSlowIsNotTakenForGone(t *testing.T) {
 	t.Parallel()
 	g := form(t, 2, nil)
 	asked, original := g.members[0], g.members[1]
-	must(t, original.WaitReady(t.Context()))
+	waitReady(t, original)
 	g.wait("the group to know the start", func() bool { return asked.infoOf(original.NodeID()).Boot == original.pending.boot })
 	asked.book.Announce(original.NodeID(), busyWay(t, original.Cluster()))
 	ofCopy := append(slices.Clone(original.starts), original.pending.boot+1)
@@ -121,7 +121,7 @@ func TestAnOlderCopyOfAFolderDoesNotComeBack(t *testing.T) {
 	must(t, g.members[f].Close(t.Context()))
 	older := copyOf(t, dir)
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	g.wait("the third one to know of the start", func() bool {
 		id, err := folder.Inspect(g.members[other].opt.Dir)
 		return err == nil && id.Starts[g.members[f].NodeID()] == g.members[f].pending.boot
@@ -140,7 +140,7 @@ func TestAnOlderCopyOfAFolderDoesNotComeBack(t *testing.T) {
 	g.tune = d.tune
 	twin := g.startAt(older, "")
 	g.tune = nil
-	if why := <-d.said; !strings.Contains(why, "COPIED the group knows of a later start") {
+	if why := receive(t, "a denial", d.said); !strings.Contains(why, "COPIED the group knows of a later start") {
 		t.Errorf("the copy says %q", why)
 	}
 	if twin.IsLeader() || g.members[other].IsLeader() {
@@ -151,12 +151,12 @@ func TestAnOlderCopyOfAFolderDoesNotComeBack(t *testing.T) {
 
 	// The folder itself is welcome, without any leader.
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	if got := get(t, g.members[f], "acknowledged"); got != "yes" {
 		t.Errorf("what was acknowledged is %q", got)
 	}
 	g.restart(l, leader)
-	must(t, g.members[l].WaitReady(t.Context()))
+	waitReady(t, g.members[l])
 	g.converge()
 }
 
@@ -180,13 +180,13 @@ func TestAFolderWhoseLogHasLostSomethingDoesNotComeBack(t *testing.T) {
 	g.tune = func(o *Options) { tune(o); d.tune(o) }
 	twin := g.startAt(older, address)
 	g.tune = tune
-	if why := <-d.said; !strings.Contains(why, "COPIED this member has acknowledged log entry") {
+	if why := receive(t, "a denial", d.said); !strings.Contains(why, "COPIED this member has acknowledged log entry") {
 		t.Errorf("the copy says %q", why)
 	}
 	twin.stop()
 	g.refusesCopy(older, "has acknowledged log entry")
 	g.restart(f, dir)
-	must(t, g.members[f].WaitReady(t.Context()))
+	waitReady(t, g.members[f])
 	g.do(g.members[f], "INCR", "n")
 	g.converge()
 }
@@ -221,7 +221,7 @@ func TestAMemberWithoutItsLogDoesNotStart(t *testing.T) {
 	must(t, os.RemoveAll(log))
 	must(t, os.Rename(away, log))
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "late"); got != "kept" {
 		t.Errorf("with its log back, the member has %q", got)
 	}
@@ -234,14 +234,14 @@ func TestAMemberWithoutItsLogDoesNotStart(t *testing.T) {
 	_, err := g.recoverAlone(dir)
 	must(t, err)
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "early"); got != "kept again" {
 		t.Errorf("recovered from the table, the member has %q", got)
 	}
 	g.do(g.members[0], "SET", "early", "new")
 	g.kill(0)
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if got := get(t, g.members[0], "early"); got != "new" {
 		t.Errorf("after another start, the member has %q", got)
 	}
@@ -314,7 +314,7 @@ func TestAMachineThatWasSetBackWhileItRanIsNoticed(t *testing.T) {
 	f.pending.mu.Lock()
 	f.pending.first, f.pending.next, f.pending.end = 5, 5, 5
 	f.pending.mu.Unlock()
-	if why := <-d.said; !strings.Contains(why, "COPIED") || !strings.Contains(why, "set back") {
+	if why := receive(t, "a denial", d.said); !strings.Contains(why, "COPIED") || !strings.Contains(why, "set back") {
 		t.Errorf("the member says %q", why)
 	}
 	must(t, f.stop())

@@ -193,7 +193,7 @@ func TestCompactingKeepsEverything(t *testing.T) {
 		t.Errorf("compacted: %+v", c)
 	}
 	g.restart(0, dir)
-	must(t, g.members[0].WaitReady(t.Context()))
+	waitReady(t, g.members[0])
 	if get(t, g.members[0], "big") != big {
 		t.Error("a value is gone")
 	}

@@ -157,7 +157,7 @@ func TestALeaderWhoCannotResumePauses(t *testing.T) {
 	m.unlinked.Store(fault.New(fault.Damaged, "a file is gone"))
 	must(t, m.Start(t.Context()))
 	g.wait("it to try", func() bool { return m.metrics.refused.Get() > 0 })
-	must(t, m.WaitReady(t.Context()))
+	waitReady(t, m)
 	must(t, m.Close(t.Context()))
 	if tries := m.metrics.refused.Get(); tries > 20 {
 		t.Errorf("it was refused %d times", tries)

@@ -77,7 +77,7 @@ func formWithStalledSnapshot(t *testing.T) (g *group, leader, late *Node, arrive
 		}
 	}
 	g.restart(f, dir)
-	<-began
+	receive(t, "a snapshot to be sent", began)
 	return g, leader, g.members[f], arrive
 }
 

@@ -21,7 +21,8 @@ func TestAMemberWhoseLogIsRemovedEnds(t *testing.T) {
 	dir := g.members[i].opt.Dir
 	g.kill(i)
 	g.restart(i, dir) // its files are of an earlier start
-	g.wait("a write there", func() bool { return incrBriefly(t, g.members[i], "n") == nil })
+	waitReady(t, g.members[i])
+	g.do(g.members[i], "INCR", "n")
 	files, err := filepath.Glob(filepath.Join(dir, folder.Log, "*.wal"))
 	must(t, err)
 	must(t, os.Remove(files[0]))

@@ -46,7 +46,7 @@ func TestAMemberThatDoesNotKnowACommandStops(t *testing.T) {
 	g.kill(1)
 	old.Store("")
 	g.restart(1, dir)
-	must(t, g.members[1].WaitReady(t.Context()))
+	waitReady(t, g.members[1])
 	if got := get(t, g.members[1], "x"); got != "done" {
 		t.Errorf("with the newer program it has %q", got)
 	}

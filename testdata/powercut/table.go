@@ -31,7 +31,7 @@ type moment struct {
 
 var moments = []moment{
 	{"a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, anybody},
-	{"a compaction", disk.Event{Path: "compacting", Renamed: true}, 5, anybody},
+	{"a compaction", disk.Event{Path: "compacting", Renamed: true}, 5, linger},
 	{"the installation of a snapshot", disk.Event{Path: "incoming-", Renamed: true}, 8, leaveBehind},
 	{"a checkpoint of an unlisted table", disk.Event{Path: "checkpoint.journal"}, 16, awaitUnlisted},
 }
@@ -78,6 +78,7 @@ func (m moment) cut(g *group, v *values, rng *rand.Rand) (story string, err erro
 	}
 	err = errors.Join(err, g.off())
 	stop()
+	v.lingers.Store(false)
 	if err = errors.Join(err, g.on()); err != nil || rng.IntN(2) == 0 {
 		return story, err
 	}
@@ -135,6 +136,12 @@ func await(what string, ok func() bool) error {
 }
 
 func anybody(g *group, _ *values) ([]*machine, error) { return g.machines, nil }
+
+// linger has the tables stay nearly empty for longer.
+func linger(g *group, v *values) ([]*machine, error) {
+	v.lingers.Store(true)
+	return g.machines, nil
+}
 
 // leaveBehind has the last node miss more than the others keep of their logs.
 func leaveBehind(g *group, v *values) ([]*machine, error) {

@@ -19,6 +19,8 @@ type values struct {
 	versions [slots]int // acknowledged; 0: empty
 	plan     []edit     // the first of them may have been made
 	planned  int
+	rest     []int       // the slots that stay when nearly all are emptied, once for each time that he may still write them anew
+	lingers  atomic.Bool // he does: a compaction needs a checkpoint at that time, and a slow machine writes few
 	acked    atomic.Int64
 	bytes    atomic.Int64
 }
@@ -44,6 +46,10 @@ func newValues(seed uint64) *values { return &values{rng: rand.New(rand.NewPCG(s
 
 // next gives the edits to be made now.
 func (v *values) next() []edit {
+	if len(v.plan) == 0 && len(v.rest) > 0 && v.lingers.Load() {
+		v.add(v.rest[:together], true)
+		v.rest = v.rest[together:]
+	}
 	if len(v.plan) == 0 {
 		order := v.rng.Perm(slots)
 		v.add(order, true)
@@ -51,6 +57,7 @@ func (v *values) next() []edit {
 		v.add(order[slots/2:], true)
 		v.add(order[slots/3:slots*9/10], false)
 		v.add(slices.Repeat(order[slots*9/10:], 3), true)
+		v.rest = slices.Repeat(order[slots*9/10:], 2*together)
 	}
 	return v.plan[:min(together, len(v.plan))]
 }

@@ -119,7 +119,8 @@ func (g *garbage) take(key, stored []byte) bool {
 // each calls fn with the rows that have a prefix, until it returns false, and
 // says whether it did not. stored has a sum.
 func (g *garbage) each(prefix []byte, fn func(key, stored []byte) bool) bool {
-	c, l := g.rows.Cursor(), lookout{tree: &g.tree}
+	c := newRowCursor(g.rows, &g.tree, func(err error) { panic(err) }) // for turnFault
+	l := lookout{tree: &g.tree}
 	l.begin(upward, prefix)
 	for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
 		l.arrive(k, v)

@@ -39,10 +39,7 @@ func (r *fileRows) cursor() rowCursor {
 	if c, ok := r.cursors.Get().(rowCursor); ok {
 		return c
 	}
-	if r.tree.mapped == nil {
-		return r.bucket.Cursor()
-	}
-	return &walker{tree: &r.tree, damaged: r.damaged}
+	return newRowCursor(r.bucket, &r.tree, r.damaged)
 }
 
 // Get gives the value of a row, nil if there is none. It is not done if the reader

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+
+	"go.etcd.io/bbolt"
 )
 
 // Sums are of rows, and say nothing of rows that a reader is led past: by a page that counts fewer than it has, by a
@@ -53,6 +55,14 @@ type rowCursor interface {
 	Last() (key, stored []byte)
 	Next() (key, stored []byte)
 	Prev() (key, stored []byte)
+}
+
+// newRowCursor gives one over the rows of a transaction that only reads, and their tree. damaged does not return.
+func newRowCursor(rows *bbolt.Bucket, t *tree, damaged func(error)) rowCursor {
+	if t.mapped == nil {
+		return rows.Cursor()
+	}
+	return &walker{tree: t, damaged: damaged}
 }
 
 // walker is a rowCursor over a tree that is not the zero value, which enters sound nodes only.

@@ -40,7 +40,7 @@ func TestNobodyIsLedPastARow(t *testing.T) {
 		for _, bit := range []byte{1, 2} {
 			bad := bytes.Clone(good)
 			bad[at] ^= bit
-			for name, use := range map[string]func(*DB) []string{"Get": getsOf(keys), "up": ascending, "down": descending, "write": writtenBeside(keys)} {
+			for name, use := range map[string]func(*DB) []string{"Get": getsOf(keys), "up": ascending, "down": descending, "write": writtenBeside(keys), "garbage": afterGarbage} {
 				if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, dataName), bad, 0o600)); err != nil {
 					t.Fatal(err)
 				}
@@ -62,11 +62,7 @@ func leadingBytes(t *testing.T, tree *tree) (places []int64) {
 			break
 		}
 		for _, i := range []int{0, 1, n.count - 1} {
-			// A page that is below itself bbolt follows for ever, in search of garbage.
-			if child := n.child(i); !slices.ContainsFunc([]uint64{1, 2}, func(bit uint64) bool { return child^bit == page || child^bit == tree.root }) {
-				places = append(places, n.from+int64(pageHeader+i*elementSize+8))
-			}
-			places = append(places, n.place(i, false).to-2)
+			places = append(places, n.from+int64(pageHeader+i*elementSize+8), n.place(i, false).to-2)
 		}
 		page = n.child(1)
 	}
@@ -122,6 +118,12 @@ func descending(db *DB) []string {
 	keys := found(db, func(r Reader, add func(_, _ []byte) bool) { r.Descend([]byte("key"), nil, add) })
 	slices.Reverse(keys)
 	return keys
+}
+
+// afterGarbage lets the search for garbage, which begins with the start, be the first to meet the pages.
+func afterGarbage(db *DB) []string {
+	db.collect()
+	return ascending(db)
 }
 
 // writtenBeside has each leaf written anew without reading it, and gives what is there then.

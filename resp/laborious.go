@@ -82,9 +82,9 @@ func (r *run) oneTurn(items []item, tried bool) int {
 	return len(items)
 }
 
-// inTurn calls propose, which carries items out, when it is their turn. It says false if that has not come in the
-// time that a request has, or the connection has ended.
-func (r *run) inTurn(items []item, propose func()) bool {
+// inTurn calls propose, which carries items out, when it is their turn. If that has not come in the
+// time that a request has, or the connection has ended, it gives their reply.
+func (r *run) inTurn(items []item, propose func()) (refusal *command.Error) {
 	s := r.s
 	if _, work := r.labour(items); work > 0 && !s.leaderless {
 		gate := s.server.labour
@@ -92,16 +92,24 @@ func (r *run) inTurn(items []item, propose func()) bool {
 		turn := gate.try(0, work)
 		if turn == nil {
 			if turn = gate.await(0, work, s.server.requests.context().Done()); turn == nil {
-				return false
+				return s.missedTurn()
 			}
 		}
 		defer gate.leave(turn)
 		if s.guard.broken() {
-			return false
+			return command.ErrBusy
 		}
 		_, work = r.labour(items) // or thousands who were taken for slow would pass one by one
 		gate.complete(turn, work)
 	}
 	propose()
-	return true
+	return nil
+}
+
+// missedTurn says why a turn has not come: those who had it were many, or waited for a leader.
+func (s *session) missedTurn() *command.Error {
+	if s.leaderless = s.server.store.Leader() == ""; s.leaderless {
+		return command.ErrNoLeader
+	}
+	return command.ErrBusy
 }

@@ -105,7 +105,8 @@ func TestWhoseTurnDoesNotComeIsToldThatNothingWasDone(t *testing.T) {
 	t.Parallel()
 	for name, commands := range laboriousWays() {
 		t.Run(name, func(t *testing.T) {
-			srv := startServer(t, Config{RequestTimeout: 50 * time.Millisecond}, storeWithLongKey(fullTurn))
+			store := storeWithLongKey(fullTurn)
+			srv := startServer(t, Config{RequestTimeout: 50 * time.Millisecond}, store)
 			c := dial(t, srv.Addr())
 			c.write(commands)
 			c.lastReply(commands)
@@ -114,6 +115,12 @@ func TestWhoseTurnDoesNotComeIsToldThatNothingWasDone(t *testing.T) {
 			if got := c.lastReply(commands); got != "-"+command.ErrBusy.Error() {
 				t.Errorf("answered %s", got)
 			}
+			store.leaderless.Store(true)
+			c.write(commands)
+			if got := c.lastReply(commands); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
+				t.Errorf("without a leader: %s", got)
+			}
+			store.leaderless.Store(false)
 			c.want(`"1"`, "GET", "n")
 		})
 	}

@@ -165,12 +165,12 @@ func (r *run) inParts(items []item) {
 		if !write {
 			r.s.keepPace(0)
 			r.read(part)
-		} else if !r.inTurn(part, func() {
+		} else if refusal := r.inTurn(part, func() {
 			r.s.awaitRoomFor(part)
 			r.propose(part, nil)
-		}) {
+		}); refusal != nil {
 			part = rest // each further one would wait as long
-			answerAll(part, command.Fail(command.ErrBusy))
+			answerAll(part, command.Fail(refusal))
 		}
 		eachLaborious(part, func(*item) { tried = true })
 		r.emit(part)

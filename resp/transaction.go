@@ -347,8 +347,8 @@ func (s *session) execWrites(tx *transaction) error {
 	if tx.compose(); len(tx.sent) == 0 {
 		return nil
 	}
-	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{Err: command.ErrBusy}
-	s.run.inTurn(exec, func() {
+	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{}
+	refusal := s.run.inTurn(exec, func() {
 		s.awaitRoomFor(tx.queue)
 		s.remember(tx.queue)
 		sent := time.Now()
@@ -358,6 +358,9 @@ func (s *session) execWrites(tx *transaction) error {
 		res, exec[0].work = results[0], results[0].Work
 		s.run.learnLabour(exec)
 	})
+	if refusal != nil {
+		res.Err = refusal
+	}
 	s.waited += time.Since(began) - res.Took
 	if err := tx.take(res); err != nil {
 		return err

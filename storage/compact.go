@@ -22,6 +22,12 @@ const (
 	// compactAtOnce is the same while garbage is being removed: if possible it
 	// is not copied first.
 	compactAtOnce = 0.8
+	// compactPatience is for how many checkpoints one is put off while writers press.
+	// What a burst has freed is often used again; a load that lasts would make the file grow for ever.
+	compactPatience = 3
+	// copyShare: a compaction copies at least this part of the bytes that are written to the data
+	// file beside it. So it comes to an end, and the file grows by a bounded amount until then.
+	copyShare = 4
 	// compactRetry is how long one that failed is not tried again by itself.
 	compactRetry = 10 * time.Minute
 	// compactBytes of free pages at most, and compactPart of the disk, are enough.
@@ -51,18 +57,27 @@ func (db *DB) manyFree() int64 {
 	return orDefault(db.opt.CompactBytes, db.opt.Disk().part(compactPart, compactBytes))
 }
 
-// considerCompaction starts a compaction if it is worth it. The caller holds
-// disk.
-func (db *DB) considerCompaction() {
-	if db.opt.CompactBytes < 0 || db.closing || db.pressed() || time.Now().Before(db.compactAfter) {
-		return
-	}
+// worthCompacting says whether enough of the data file is free. The caller holds disk.
+func (db *DB) worthCompacting() bool {
 	used, free := db.fileUse()
 	share := compactShare
 	if db.collecting && db.garbageLeft.Load() {
 		share = compactAtOnce
 	}
-	if free < db.manyFree() || float64(free) < share*float64(used+free) {
+	return free >= db.manyFree() && float64(free) >= share*float64(used+free)
+}
+
+// considerCompaction starts a compaction if it is worth it. The caller holds
+// disk.
+func (db *DB) considerCompaction() {
+	if db.opt.CompactBytes < 0 || db.closing || time.Now().Before(db.compactAfter) {
+		return
+	}
+	if !db.worthCompacting() {
+		db.denseAt = db.checkpoints.Load()
+		return
+	}
+	if db.pressed() && db.checkpoints.Load() <= db.denseAt+compactPatience {
 		return
 	}
 	if !db.compaction.CompareAndSwap(false, true) {
@@ -190,8 +205,7 @@ func (db *DB) giveWay(bytes int64) {
 		return
 	}
 	if err := db.spare(bytes); err != nil {
-		db.opt.Logger.Warn("giving up to compact the data file", "err", err)
-		db.stopCopying()
+		db.failCopying(err)
 	}
 }
 
@@ -205,7 +219,7 @@ func (db *DB) beginCopy() (*rowCopy, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.copying = c
+	db.copying, c.writtenBefore = c, db.file.written()
 	db.crash("compaction-begins")
 	return c, nil
 }
@@ -217,20 +231,51 @@ func (db *DB) copyOn(c *rowCopy) (size int64, done bool, err error) {
 	if db.copying != c {
 		return 0, false, errors.New("the table was replaced, or the copy had to give way")
 	}
-	if db.partial { // the copy holds part of the checkpoint, too, and nothing that says so
-		return 0, false, errors.New("a checkpoint gave way to a snapshot that replaces the table")
-	}
-	if err := db.spare(0); err != nil { // what was free was taken by others
-		return 0, false, err
-	}
-	if size, err = c.step(db.base, db.opt.steps); err != nil {
-		return 0, false, err
-	}
-	db.crash("compaction-step")
-	if !c.done {
-		return size, false, nil
+	if size, err = db.copyStep(); err != nil || !c.done {
+		return size, false, err
 	}
 	return size, true, db.takeCopy(c)
+}
+
+// copyStep copies some rows. The caller holds disk, and has written nothing that readers do not see.
+func (db *DB) copyStep() (size int64, err error) {
+	if db.partial { // the copy holds part of the checkpoint, too, and nothing that says so
+		return 0, errors.New("a checkpoint gave way to a snapshot that replaces the table")
+	}
+	if err := db.spare(0); err != nil { // what was free was taken by others
+		return 0, err
+	}
+	if size, err = db.copying.step(db.base, db.opt.steps); err == nil {
+		db.crash("compaction-step")
+	}
+	return size, err
+}
+
+// keepCopyUp begins a checkpoint of so many rows with what a compaction lacks of its copyShare. Between
+// checkpoints that follow each other it gets one step; and to keep them waiting for more would let
+// writers take all the room there is, and then stand still.
+func (db *DB) keepCopyUp(rows int) {
+	c := db.copying
+	if c == nil || c.done {
+		return
+	}
+	behind := (db.file.written()-c.writtenBefore)/copyShare - c.size
+	steps := int(behind / db.opt.steps.bytes)
+	if steps <= 0 {
+		return
+	}
+	db.pace.extend(rows)
+	for ; steps > 0 && !c.done && !db.awaited(); steps-- {
+		started := time.Now()
+		if _, err := db.copyStep(); err != nil {
+			db.failCopying(err)
+			break
+		}
+		db.pace.advance(rows / steps)
+		rows -= rows / steps
+		db.pause(time.Since(started))
+	}
+	db.pace.advance(rows)
 }
 
 // takeCopy makes the copy the data file. The caller holds disk.
@@ -263,6 +308,12 @@ func (db *DB) giveUpCopy(c *rowCopy) {
 	}
 }
 
+// failCopying is stopCopying for who is not the compaction, and says why.
+func (db *DB) failCopying(err error) {
+	db.opt.Logger.Warn("giving up to compact the data file", "err", err)
+	db.stopCopying()
+}
+
 // stopCopying gives a compaction up that is under way. The caller holds disk.
 func (db *DB) stopCopying() {
 	if db.copying == nil {
@@ -282,7 +333,6 @@ func (db *DB) mirror(rows []row) {
 		return
 	}
 	if err := db.copying.mirror(rows, db.opt.steps); err != nil {
-		db.opt.Logger.Warn("giving up to compact the data file", "err", err)
-		db.stopCopying()
+		db.failCopying(err)
 	}
 }

@@ -20,8 +20,11 @@ type rowCopy struct {
 	next     []byte // the first key not yet copied; nil: none was
 	done     bool   // every row was
 	rows     int64
+	size     int64 // of these rows
 	unsynced int64 // bytes written since the system was asked to bring them to the disk
 	memory   []byte
+
+	writtenBefore int64 // to the other file, when the copy began
 }
 
 // newCopy makes a data file like the one of b, without its rows.
@@ -73,7 +76,7 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 		return 0, err
 	}
 	c.next, c.done = next, next == nil
-	c.rows += int64(rows)
+	c.rows, c.size = c.rows+int64(rows), c.size+size
 	return size, c.written(size)
 }
 

@@ -73,8 +73,8 @@ type Options struct {
 	// file while it is used, if they are more than half of it as well. 0:
 	// 256 MB, an eighth of the disk at most; negative: never.
 	CompactBytes int64
-	// CompactRate limits how fast a compaction copies, in bytes per second.
-	// 0: 32 MB.
+	// CompactRate limits how fast a compaction copies, in bytes per second, unless
+	// checkpoints write more than four times that. 0: 32 MB.
 	CompactRate int64
 	// WarmBytes is up to which size the data file is read into the system's memory
 	// after Open, in the background and on Linux. 0: it is not.
@@ -200,12 +200,13 @@ type DB struct {
 	// disk serialises what writes the data file. It is taken before mu, and
 	// held for as long as a checkpoint takes.
 	disk         sync.Mutex
-	copying      *rowCopy     // by a compaction; nil: none. This and the next five are guarded by disk
+	copying      *rowCopy     // by a compaction; nil: none. This and the next six are guarded by disk
 	stride       stride       // of transactions
 	collecting   bool         // a goroutine removes garbage
 	partial      bool         // the data file holds part of a checkpoint
 	closing      bool         // nothing of this begins any more
 	compactAfter time.Time    // … by itself before that
+	denseAt      uint64       // checkpoints, when the file was last found not worth compacting
 	hasty        atomic.Int32 // how many wait for disk who should not wait long
 	installing   atomic.Int32 // … to install a snapshot
 

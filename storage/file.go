@@ -135,6 +135,12 @@ func newFile(b *bbolt.DB, path string, size int64) *file {
 	return f
 }
 
+// written is how many bytes of pages its transactions have written since it was opened.
+func (f *file) written() int64 {
+	s := f.bolt.Stats()
+	return s.TxStats.GetPageAlloc()
+}
+
 // boltPage is the size of the pages of a new data file. bbolt would take the system's, 16 or 64 KB on some ARM
 // machines, and a checkpoint would write that much for each short row that lies apart. A file with another size is read and written all the same.
 const boltPage = 4 << 10

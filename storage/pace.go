@@ -23,6 +23,13 @@ func (p *pace) begin(rows int) {
 
 func (p *pace) end() { p.begin(0) }
 
+// extend adds work that the checkpoint does for others, which it tells with advance.
+func (p *pace) extend(work int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.total += work
+}
+
 func (p *pace) journalled(rows int) { p.advance(rows) }
 
 func (p *pace) filed(rows int) { p.advance(rows * fileWork) }

@@ -2,6 +2,8 @@ package storage
 
 import (
 	"fmt"
+	"log/slog"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -106,6 +108,105 @@ func TestUnderPressureNothingIsCompacted(t *testing.T) {
 		if time.Now().After(end) {
 			t.Fatalf("nothing was compacted after it: %+v", db.Stats())
 		}
+	}
+}
+
+// pressedTable has had three rows in four deleted, and its writers never let go of the others.
+type pressedTable struct {
+	db    *DB
+	index uint64
+	rows  map[string]string
+}
+
+const (
+	pressedRow   = 16 << 10 // bytes, and those of a step
+	pressedRows  = 128      // that are kept
+	pressedWrite = 16       // rows beside each checkpoint
+)
+
+func newPressedTable(t *testing.T, compactBytes int64) *pressedTable {
+	p := &pressedTable{rows: map[string]string{}, db: openDB(t, memDir(t), Options{
+		OverlayBudget: pressedWrite * pressedRow, CompactBytes: compactBytes, steps: steps{bytes: pressedRow},
+		GarbageBudget: 1, // no goroutine that finds a lull between two checkpoints
+		light:         true, Logger: slog.New(slog.DiscardHandler),
+	})}
+	t.Cleanup(func() { _ = p.db.Close() })
+	for i := range 4 * pressedRows {
+		p.write(i)
+	}
+	p.checkpoint(t)
+	b := p.db.Begin()
+	for i := pressedRows; i < 4*pressedRows; i++ {
+		b.Delete([]byte(p.key(i)))
+		delete(p.rows, p.key(i))
+	}
+	p.index++
+	b.Commit(State{Index: p.index, Term: 1})
+	return p
+}
+
+func (p *pressedTable) key(i int) string { return fmt.Sprintf("key %04d", i) }
+
+func (p *pressedTable) write(i int) {
+	p.index++
+	p.rows[p.key(i)] = strings.Repeat(fmt.Sprintf("%08d", p.index), pressedRow/8)
+	set(p.db, p.index, p.key(i), p.rows[p.key(i)])
+}
+
+// checkpoint writes one, and a whole budget of rows beside it.
+func (p *pressedTable) checkpoint(t *testing.T) {
+	t.Helper()
+	c, err := p.db.Freeze()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Release()
+	for range pressedWrite {
+		p.write(int(p.index) * 37 % pressedRows)
+	}
+	if err := c.Write(Meta{Index: c.State().Index}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The file would grow for as long as the load lasts.
+func TestALoadThatLastsPutsACompactionOffForAWhileOnly(t *testing.T) {
+	t.Parallel()
+	p := newPressedTable(t, 1<<20)
+	for n := 1; n <= compactPatience+1; n++ {
+		p.checkpoint(t)
+		// In this order: one that ends is counted before it is gone.
+		if begun := p.db.compaction.Load() || p.db.compactions.Load() > 0; begun != (n > compactPatience) {
+			t.Fatalf("after %d checkpoints: %+v", n, p.db.Stats())
+		}
+	}
+}
+
+// Checkpoints that follow each other leave a compaction no time of its own.
+func TestCheckpointsCarryACompactionOn(t *testing.T) {
+	t.Parallel()
+	p := newPressedTable(t, -1)
+	p.checkpoint(t)
+	c, err := p.db.beginCopy()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := 0; !c.done; n++ {
+		if n > copyShare*pressedRows/pressedWrite {
+			t.Fatalf("after %d checkpoints %d rows are copied", n, c.rows)
+		}
+		written := p.db.file.written() - c.writtenBefore
+		p.checkpoint(t)
+		if c.size > written/copyShare*9/8 { // a step has a little more than its bytes
+			t.Fatalf("%d bytes are copied for %d that were written", c.size, written)
+		}
+	}
+	if _, done, err := p.db.copyOn(c); !done || err != nil {
+		t.Fatalf("the copy has not taken its place: %v", err)
+	}
+	checkpoint(t, p.db)
+	if !maps.Equal(dbContents(t, p.db), p.rows) {
+		t.Error("the copy has other rows")
 	}
 }
 

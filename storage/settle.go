@@ -161,12 +161,14 @@ func (db *DB) Hurry() (done func()) {
 	return func() { db.hasty.Add(-1) }
 }
 
+// awaited says whether somebody waits for who writes the data file.
+func (db *DB) awaited() bool { return db.hasty.Load() > 0 || db.installing.Load() > 0 }
+
 // rest waits unless somebody waits for the caller.
 func (db *DB) rest(d time.Duration) {
-	if db.hasty.Load() > 0 || db.installing.Load() > 0 {
-		return
+	if !db.awaited() {
+		rest(db.ctx, min(d, maxRest))
 	}
-	rest(db.ctx, min(d, maxRest))
 }
 
 // rest says whether ctx has not ended meanwhile.

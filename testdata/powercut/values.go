@@ -20,7 +20,7 @@ type values struct {
 	plan     []edit     // the first of them may have been made
 	planned  int
 	rest     []int       // the slots that stay when nearly all are emptied, once for each time that he may still write them anew
-	lingers  atomic.Bool // he does: a compaction needs a checkpoint at that time, and a slow machine writes few
+	lingers  atomic.Bool // he does: writes that press put a compaction off for some checkpoints
 	acked    atomic.Int64
 	bytes    atomic.Int64
 }
@@ -111,9 +111,7 @@ func (v *values) send(c *conn, edits []edit) bool {
 		v.bytes.Add(int64(len(e.text())))
 	}
 	v.acked.Add(int64(len(edits)))
-	if v.plan = v.plan[len(edits):]; len(v.plan) < slots*3/10 {
-		time.Sleep(10 * time.Millisecond) // no compaction begins while writes press
-	}
+	v.plan = v.plan[len(edits):]
 	return true
 }
 

@@ -102,6 +102,7 @@ func (d *Disk) On() error {
 	root.RootNode = top
 	server, err := fs.Mount(d.Mount, top, &fs.Options{MountOptions: fuse.MountOptions{
 		DirectMount: true, FsName: "forgets", Name: "forgets", MaxWrite: 1 << 20, ExplicitDataCacheControl: true,
+		DisableSplice: true, // the longest reads do not fit into a pipe, and each would say so
 	}})
 	if err != nil {
 		return fmt.Errorf("mounting %s: %w", d.Mount, err)

@@ -82,8 +82,8 @@ func (c *Checkpoint) Write(m Meta) error {
 	db.orderFrozen(c.rows)
 	rows := newFiling(c.rows)
 	db.pace.skip(c.rows.rows - rows.rows)
-	db.giveWay(3 * rows.bytes) // they go into the journal, the file and the copy
 	db.keepCopyUp(c.rows.rows)
+	db.giveWay(3 * rows.bytes) // they go into the journal, the file and the copy
 	w := &writing{db: db, file: db.file, rows: rows, state: c.state, meta: m}
 	if err := w.write(); errors.Is(err, ErrStale) {
 		return err

@@ -210,6 +210,24 @@ func TestCheckpointsCarryACompactionOn(t *testing.T) {
 	}
 }
 
+func TestWhatACheckpointCopiesDoesNotTakeTheRoomForItsRows(t *testing.T) {
+	t.Parallel()
+	p := newPressedTable(t, -1)
+	p.checkpoint(t)
+	c, err := p.db.beginCopy()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.checkpoint(t)
+	p.db.opt.Disk = func() Disk { // enough for the rows, until two steps are copied
+		return Disk{Total: 1 << 40, Free: spareBytes + (3*pressedWrite+2)*pressedRow - c.size}
+	}
+	p.checkpoint(t)
+	if c.rows == 0 || p.db.copying != nil {
+		t.Errorf("with %d rows copied, the copy is given up: %v", c.rows, p.db.copying == nil)
+	}
+}
+
 // Writers who take the room that is left faster than the checkpoint gets on are told
 // to wait, and until it has caught up only; those who do not are left alone.
 func TestWritersDoNotOutrunACheckpoint(t *testing.T) {

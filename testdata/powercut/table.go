@@ -17,7 +17,7 @@ import (
 
 // smallDisks make a node do in seconds what takes it days on large ones.
 // The first has no room to compact a table of all values.
-var smallDisks = [3]int{256, 512, 512}
+var smallDisks = [3]int{232, 512, 512}
 
 // moment is one in the life of a table at which the power is to fail: just before one of
 // the syncs and renamings from an event on. Those of the log's segments do not count.
@@ -41,7 +41,11 @@ var moments = []moment{
 func cutTable(g *group, seed uint64, rounds int) error {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	v := newValues(rng.Uint64())
-	for round := range rounds {
+	looked := func() int { return g.logged("to find its free pages") }
+	for round := 0; round < rounds || looked() == 0; round++ { // making holes may have listed the table just before
+		if round == rounds+5 {
+			return errors.New("no cut has met an unlisted table")
+		}
 		for _, m := range moments {
 			story, err := m.cut(g, v, rng)
 			if err == nil {
@@ -64,7 +68,8 @@ func cutTable(g *group, seed uint64, rounds int) error {
 			return fmt.Errorf("%w%s", err, out)
 		}
 	}
-	fmt.Printf("%d acknowledged values, none lost; %s\n", v.acked.Load(), g.starts())
+	fmt.Printf("%d acknowledged values, none lost; %d starts finished a checkpoint, %d looked for free pages\n",
+		v.acked.Load(), g.logged("finished the checkpoint"), looked())
 	return nil
 }
 
@@ -79,6 +84,7 @@ func (m moment) cut(g *group, v *values, rng *rand.Rand) (story string, err erro
 	err = errors.Join(err, g.off())
 	stop()
 	v.lingers.Store(false)
+	v.holds.Store(false)
 	if err = errors.Join(err, g.on()); err != nil || rng.IntN(2) == 0 {
 		return story, err
 	}
@@ -150,7 +156,9 @@ func leaveBehind(g *group, v *values) ([]*machine, error) {
 	return g.machines[2:], await("writes", func() bool { return v.bytes.Load() > enough })
 }
 
-func awaitUnlisted(g *group, _ *values) ([]*machine, error) {
+// awaitUnlisted ends when the first table is, and has so many free pages that it will stay so.
+func awaitUnlisted(g *group, v *values) ([]*machine, error) {
+	defer v.holds.Store(true)
 	return g.machines[:1], await("the first node's table to be unlisted", func() bool {
 		resp, err := http.Get("http://" + g.machines[0].http + "/metrics")
 		if err != nil {
@@ -158,17 +166,20 @@ func awaitUnlisted(g *group, _ *values) ([]*machine, error) {
 		}
 		defer resp.Body.Close()
 		metrics, _ := io.ReadAll(resp.Body)
-		return bytes.Contains(metrics, []byte("\nparlor_table_unlisted 1\n"))
+		gauge := func(name string) (value int) {
+			_, rest, _ := strings.Cut(string(metrics), "\n"+name+" ")
+			_, _ = fmt.Sscan(rest, &value)
+			return value
+		}
+		return gauge("parlor_table_unlisted") == 1 && gauge("parlor_table_free_pages") > 40<<20/4096
 	})
 }
 
-// starts tells what the nodes have found to do when they started.
-func (g *group) starts() string {
-	var logs []byte
+// logged tells how often the nodes have said something.
+func (g *group) logged(what string) (times int) {
 	for _, m := range g.machines {
 		log, _ := os.ReadFile(m.log.Name())
-		logs = append(logs, log...)
+		times += bytes.Count(log, []byte(what))
 	}
-	return fmt.Sprintf("%d starts finished a checkpoint, %d looked for free pages",
-		bytes.Count(logs, []byte("finished the checkpoint")), bytes.Count(logs, []byte("to find its free pages")))
+	return times
 }

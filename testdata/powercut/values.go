@@ -21,6 +21,7 @@ type values struct {
 	planned  int
 	rest     []int       // the slots that stay when nearly all are emptied, once for each time that he may still write them anew
 	lingers  atomic.Bool // he does: writes that press put a compaction off for some checkpoints
+	holds    atomic.Bool // he writes filled slots anew instead of going on: the table stays as large as it is
 	acked    atomic.Int64
 	bytes    atomic.Int64
 }
@@ -111,7 +112,18 @@ func (v *values) send(c *conn, edits []edit) bool {
 		v.bytes.Add(int64(len(e.text())))
 	}
 	v.acked.Add(int64(len(edits)))
-	v.plan = v.plan[len(edits):]
+	if !v.holds.Load() {
+		v.plan = v.plan[len(edits):]
+		return true
+	}
+	for i := range edits { // they are the first of the plan
+		slot := v.rng.IntN(slots)
+		for v.versions[slot] == 0 {
+			slot = (slot + 1) % slots
+		}
+		v.planned++
+		edits[i] = edit{slot, v.planned}
+	}
 	return true
 }
 

@@ -145,6 +145,17 @@ func newPressedTable(t *testing.T, compactBytes int64) *pressedTable {
 	return p
 }
 
+// newPressedCopy begins a compaction of one, without the goroutine that would take its steps.
+func newPressedCopy(t *testing.T) (*pressedTable, *rowCopy) {
+	p := newPressedTable(t, -1)
+	p.checkpoint(t)
+	c, err := p.db.beginCopy()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, c
+}
+
 func (p *pressedTable) key(i int) string { return fmt.Sprintf("key %04d", i) }
 
 func (p *pressedTable) write(i int) {
@@ -185,12 +196,7 @@ func TestALoadThatLastsPutsACompactionOffForAWhileOnly(t *testing.T) {
 // Checkpoints that follow each other leave a compaction no time of its own.
 func TestCheckpointsCarryACompactionOn(t *testing.T) {
 	t.Parallel()
-	p := newPressedTable(t, -1)
-	p.checkpoint(t)
-	c, err := p.db.beginCopy()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p, c := newPressedCopy(t)
 	for n := 0; !c.done; n++ {
 		if n > copyShare*pressedRows/pressedWrite {
 			t.Fatalf("after %d checkpoints %d rows are copied", n, c.rows)
@@ -212,12 +218,7 @@ func TestCheckpointsCarryACompactionOn(t *testing.T) {
 
 func TestWhatACheckpointCopiesDoesNotTakeTheRoomForItsRows(t *testing.T) {
 	t.Parallel()
-	p := newPressedTable(t, -1)
-	p.checkpoint(t)
-	c, err := p.db.beginCopy()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p, c := newPressedCopy(t)
 	p.checkpoint(t)
 	p.db.opt.Disk = func() Disk { // enough for the rows, until two steps are copied
 		return Disk{Total: 1 << 40, Free: spareBytes + (3*pressedWrite+2)*pressedRow - c.size}

@@ -29,6 +29,10 @@ const (
 	scrubWait   = 3 * scrubNotice
 )
 
+// A piece is read evenly over a scrubShare of the time between two. All members read it at the same
+// moment, so no majority could write without waiting behind it if they read as fast as they can.
+const scrubShare = 8
+
 // scrubArgs names a piece: rows from a key on, so many bytes, as of the first
 // entry at or above an index.
 type scrubArgs struct {
@@ -201,7 +205,7 @@ func (n *Node) sumUp(ctx context.Context, args scrubArgs) (scrubAnswer, error) {
 	}
 	defer t.view.Close()
 	started := time.Now()
-	a, err := digest(ctx, t.view, args)
+	a, err := digest(ctx, t.view, args, min(n.opt.Timing.Scrub/scrubShare, compareTimeout/2))
 	if err == nil {
 		n.scrub.answer(a)
 		n.metrics.scrubbedRows.Add(a.Rows)
@@ -214,9 +218,9 @@ func (n *Node) sumUp(ctx context.Context, args scrubArgs) (scrubAnswer, error) {
 	return a, err
 }
 
-// digest sums the piece up. Bad pages of the data file show as a panic or a
-// fault in the code that follows their pointers.
-func digest(ctx context.Context, view *storage.Snapshot, args scrubArgs) (a scrubAnswer, err error) {
+// digest sums the piece up, and rests while it is ahead of who takes spread for a whole one. Bad pages
+// of the data file show as a panic or a fault in the code that follows their pointers.
+func digest(ctx context.Context, view *storage.Snapshot, args scrubArgs, spread time.Duration) (a scrubAnswer, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	a.Index = view.State().Index
 	defer func() {
@@ -224,7 +228,10 @@ func digest(ctx context.Context, view *storage.Snapshot, args scrubArgs) (a scru
 			a.Damage = fmt.Sprint(p)
 		}
 	}()
-	e, err := keyspace.Digest(view, args.From, args.Bytes, func() error {
+	begun := time.Now()
+	e, err := keyspace.Digest(view, args.From, args.Bytes, func(done int64) error {
+		part := min(float64(done)/float64(args.Bytes), 1)
+		view.Rest(time.Duration(part*float64(spread)) - time.Since(begun))
 		return errors.Join(view.Err(), ctx.Err())
 	})
 	if err != nil {

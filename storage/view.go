@@ -381,6 +381,14 @@ func (s *Snapshot) Close() {
 	}
 }
 
+// Rest is for a reader whom nobody waits for: he leaves disk and processor to others for d, and
+// for 100 ms at most. Not while writers press, who need the memory and the pages that he keeps.
+func (s *Snapshot) Rest(d time.Duration) {
+	if d > 0 && !s.db.pressed() {
+		s.db.rest(d)
+	}
+}
+
 // rowsUntimed is after how many rows a Snapshot asks for the time again.
 const rowsUntimed = 64
 

@@ -23,10 +23,10 @@ type Extent struct {
 // which are in no state hash.
 //
 // The rows of an object count with its meta row: whether they are garbage
-// cannot be told from themselves. Digest ends early, with an error, if stop
-// says so, which it asks now and then.
-func Digest(rows storage.Reader, from []byte, limit int64, stop func() error) (Extent, error) {
-	d := digest{rows: rows, limit: limit, stop: stop}
+// cannot be told from themselves. Now and then, and at the end, progress is told how many
+// bytes are summed up. It may take its time, and ends Digest with an error.
+func Digest(rows storage.Reader, from []byte, limit int64, progress func(bytes int64) error) (Extent, error) {
+	d := digest{rows: rows, limit: limit, progress: progress}
 	for slot := range storage.RoomCount {
 		d.rooms = append(d.rooms, appendNumber(nil, number(rows, slot)))
 	}
@@ -39,13 +39,19 @@ func Digest(rows storage.Reader, from []byte, limit int64, stop func() error) (E
 	}
 	d.walk(row, own)
 	if d.err == nil {
-		d.err = stop()
+		d.err = progress(d.extent.Bytes)
 	}
 	if d.err != nil {
 		return Extent{}, d.err
 	}
 	return d.extent, nil
 }
+
+// Progress is told after so many rows or bytes.
+const (
+	progressRows  = 256
+	progressBytes = 64 << 10
+)
 
 var errStart = errors.New("a digest cannot begin there")
 
@@ -71,13 +77,14 @@ func decodeStart(b []byte) (row, own []byte, err error) {
 }
 
 type digest struct {
-	rows   storage.Reader
-	rooms  [][]byte // numbers of those that are in a slot
-	owned  []byte   // kinds of rows that belong to objects
-	limit  int64
-	stop   func() error
-	extent Extent
-	err    error
+	rows     storage.Reader
+	rooms    [][]byte // numbers of those that are in a slot
+	owned    []byte   // kinds of rows that belong to objects
+	limit    int64
+	progress func(bytes int64) error
+	told     int64 // to progress, last
+	extent   Extent
+	err      error
 }
 
 // walk goes through rows in their order. own says where to go on in the rows
@@ -141,8 +148,8 @@ func (d *digest) add(k, v, start, own []byte) (more bool) {
 	e.Rows++
 	e.Bytes += int64(len(k) + len(v))
 	e.Hash = e.Hash.Add(storage.RowHash(k, v))
-	if e.Rows%256 == 0 {
-		d.err = d.stop()
+	if e.Rows%progressRows == 0 || e.Bytes-d.told >= progressBytes {
+		d.told, d.err = e.Bytes, d.progress(e.Bytes)
 	}
 	return d.err == nil
 }

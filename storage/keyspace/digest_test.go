@@ -11,7 +11,7 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
 )
 
-func never() error { return nil }
+func never(int64) error { return nil }
 
 // digests walks a whole table in pieces.
 func digests(t interface{ Fatal(...any) }, s *keyspacetest.State, limit int64) (all []keyspace.Extent) {
@@ -177,7 +177,7 @@ func TestDigestEndsWhenToldTo(t *testing.T) {
 	s := digested(t)
 	enough := errors.New("enough")
 	calls := 0
-	_, err := keyspace.Digest(&s.Rows, nil, 1<<30, func() error {
+	_, err := keyspace.Digest(&s.Rows, nil, 1<<30, func(int64) error {
 		if calls++; calls == 3 {
 			return enough
 		}

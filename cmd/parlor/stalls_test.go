@@ -27,7 +27,7 @@ import (
 const untilMemoryIsBack = 20 * time.Second
 
 // TestStallFigures measures how long a write takes on three nodes while
-// checkpoints are written, while a crowd reads much, while the table is compacted
+// checkpoints are written, while a crowd reads much, while most is deleted, while the table is compacted
 // and while a new node receives a snapshot, beside how long it takes when nothing of
 // that goes on. PARLOR_STALLS is how many seconds of checkpoints. It judges nothing:
 // the figures go into docs/benchmarks.md. See make stalls.
@@ -56,9 +56,10 @@ func TestStallFigures(t *testing.T) {
 
 	phases.set("long reads")
 	readMuch(t, leader.resp)
-	phases.set("")
 
+	phases.set("deleting")
 	removeLarge(t, client, large)
+	phases.set("")
 	phases.until(t, func(now string) bool { return now == "compaction" })
 	phases.until(t, func(now string) bool { return now != "compaction" && phases.compacted() >= len(g.members) })
 	phases.set("compaction") // until the files before are given up, too
@@ -227,22 +228,21 @@ func startWrites(t *testing.T, addr string) *writes {
 		every := time.NewTicker(time.Second / writesPerSecond)
 		defer every.Stop()
 		value := strings.Repeat("y", 100)
-		for {
-			select {
-			case <-every.C:
-			case <-ctx.Done():
+		write := func() {
+			begun := time.Now()
+			if err := client.Set(context.WithoutCancel(ctx), smallKey(rand.IntN(smallKeys)), value, 0).Err(); err != nil {
+				t.Errorf("writing: %v", err)
 				return
 			}
-			under.Go(func() {
-				begun := time.Now()
-				if err := client.Set(context.WithoutCancel(ctx), smallKey(rand.IntN(smallKeys)), value, 0).Err(); err != nil {
-					t.Errorf("writing: %v", err)
-					return
-				}
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				w.samples = append(w.samples, sample{begun, time.Now()})
-			})
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.samples = append(w.samples, sample{begun, time.Now()})
+		}
+		for due := time.Now(); ctx.Err() == nil; <-every.C {
+			// A ticker drops ticks, most of them when the machine is busy: the writes that would take longest.
+			for ; time.Until(due) <= 0; due = due.Add(time.Second / writesPerSecond) {
+				under.Go(write)
+			}
 		}
 	}()
 	return w
@@ -437,7 +437,7 @@ func (p *phases) report(t *testing.T, writes, disk, clock []sample) {
 	took, synced, woken := p.sorted(writes), p.sorted(disk), p.sorted(clock)
 	longest := func(of []time.Duration) time.Duration { return slices.Max(append(of, 0)).Round(time.Millisecond) }
 	var quiet time.Duration
-	for _, what := range []string{"quiet", "checkpoint", "long reads", "compaction", "snapshot"} {
+	for _, what := range []string{"quiet", "checkpoint", "long reads", "deleting", "compaction", "snapshot"} {
 		all := took[what]
 		if len(all) == 0 {
 			t.Logf("%-11s nothing was written", what)

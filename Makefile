@@ -58,8 +58,8 @@ bench: ## Go benchmarks of the store, the state machine and the rules
 figures: ## writes during a backup of 1 GB, and the restart of a node with it
 	PARLOR_FIGURES=1024 go test ./cmd/parlor -run 'TestBackupFigures$$' -count=1 -timeout 20m -v
 
-stalls: ## how long writes take while checkpoints, compactions and snapshots go on
-	PARLOR_STALLS=60 go test ./cmd/parlor -run 'TestStallFigures$$' -count=1 -timeout 20m -v
+stalls: ## how long writes take on NODES=3 while checkpoints, compactions and snapshots go on
+	PARLOR_STALLS=60 PARLOR_NODES=$(NODES) go test ./cmd/parlor -run 'TestStallFigures$$' -count=1 -timeout 20m -v
 
 large: ## what a node with KEYS=10000000 keys costs beside one with 10 000, its restart, and a flush of all of them (Linux)
 	PARLOR_LARGE_KEYS=$(or $(KEYS),10000000) go test ./cmd/parlor -run 'TestLargeFigures$$' -count=1 -timeout 3h -v

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,17 +27,21 @@ import (
 // new node costs.
 const untilMemoryIsBack = 20 * time.Second
 
-// TestStallFigures measures how long a write takes on three nodes while
-// checkpoints are written, while a crowd reads much, while most is deleted, while the table is compacted
-// and while a new node receives a snapshot, beside how long it takes when nothing of
-// that goes on. PARLOR_STALLS is how many seconds of checkpoints. It judges nothing:
-// the figures go into docs/benchmarks.md. See make stalls.
+// TestStallFigures measures how long a write takes while checkpoints are written, while
+// a crowd reads much, while most is deleted, while the table is compacted and while a new node
+// receives a snapshot, beside how long it takes when nothing of that goes on. PARLOR_STALLS is
+// how many seconds of checkpoints, PARLOR_NODES how many nodes, three if it is not set. It judges
+// nothing: the figures go into docs/benchmarks.md. See make stalls.
 func TestStallFigures(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_STALLS"))
 	if err != nil {
 		t.Skip("set PARLOR_STALLS to how many seconds of checkpoints the figures are wanted for")
 	}
-	g := startGroup(t, 3, nil)
+	nodes, err := strconv.Atoi(cmp.Or(os.Getenv("PARLOR_NODES"), "3"))
+	if err != nil {
+		t.Fatalf("PARLOR_NODES: %v", err)
+	}
+	g := startGroup(t, nodes, nil)
 	leader := g.leader(t)
 	client := redis.NewClient(&redis.Options{Addr: leader.resp, ReadTimeout: time.Minute})
 	defer func() { _ = client.Close() }()
@@ -67,6 +72,17 @@ func TestStallFigures(t *testing.T) {
 		awaitFormerGone(t, m)
 	}
 
+	if nodes > 1 {
+		replaceFollower(t, g, leader, phases)
+	}
+	phases.set("")
+	phases.until(t, func(now string) bool { return now == "quiet" })
+	phases.report(t, w.stop(), disk(), clock())
+}
+
+// replaceFollower has a new node receive the table in the place of another.
+func replaceFollower(t *testing.T, g *localGroup, leader *member, phases *phases) {
+	t.Helper()
 	fresh := g.members[len(g.members)-1]
 	if fresh == leader {
 		fresh = g.members[0]
@@ -78,9 +94,6 @@ func TestStallFigures(t *testing.T) {
 	begun := time.Now()
 	g.bringIn(t, leader, fresh)
 	t.Logf("a new node had the table and a vote after %.1f s", time.Since(begun).Seconds())
-	phases.set("")
-	phases.until(t, func(now string) bool { return now == "quiet" })
-	phases.report(t, w.stop(), disk(), clock())
 }
 
 // readMuch has fifty clients look through 10 000 keys, again and again.
@@ -417,39 +430,58 @@ func (p *phases) of(s sample) string {
 	return what
 }
 
-// sorted gives how long samples took, by what went on, the longest last.
-func (p *phases) sorted(samples []sample) map[string][]time.Duration {
+// split gives samples by what went on.
+func (p *phases) split(samples []sample) map[string][]sample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	took := map[string][]time.Duration{}
+	by := map[string][]sample{}
 	for _, s := range samples {
 		what := p.of(s)
-		took[what] = append(took[what], s.ended.Sub(s.begun))
+		by[what] = append(by[what], s)
 	}
-	for _, all := range took {
-		slices.Sort(all)
+	return by
+}
+
+// quantile gives how long a share of samples took at most; 0 of none.
+func quantile(samples []sample, share float64) time.Duration {
+	if len(samples) == 0 {
+		return 0
 	}
-	return took
+	took := make([]time.Duration, len(samples))
+	for i, s := range samples {
+		took[i] = s.ended.Sub(s.begun)
+	}
+	slices.Sort(took)
+	return took[int(share*float64(len(took)-1))].Round(10 * time.Microsecond)
+}
+
+// usualP99 gives the median of the p99 of each second's worth of writes. One stop of the machine
+// for half a second decides the p99 of a whole phase, the quiet one too; this it leaves as it is.
+func usualP99(writes []sample) time.Duration {
+	var each []time.Duration
+	for second := range slices.Chunk(writes, writesPerSecond) {
+		each = append(each, quantile(second, 0.99))
+	}
+	slices.Sort(each)
+	return each[len(each)/2]
 }
 
 func (p *phases) report(t *testing.T, writes, disk, clock []sample) {
 	t.Helper()
-	took, synced, woken := p.sorted(writes), p.sorted(disk), p.sorted(clock)
-	longest := func(of []time.Duration) time.Duration { return slices.Max(append(of, 0)).Round(time.Millisecond) }
-	var quiet time.Duration
+	written, synced, woken := p.split(writes), p.split(disk), p.split(clock)
+	quiet := written["quiet"]
+	if len(quiet) == 0 {
+		t.Fatal("there was no quiet time to compare with")
+	}
 	for _, what := range []string{"quiet", "checkpoint", "long reads", "deleting", "compaction", "snapshot"} {
-		all := took[what]
+		all := written[what]
 		if len(all) == 0 {
 			t.Logf("%-11s nothing was written", what)
 			continue
 		}
-		at := func(share float64) time.Duration {
-			return all[int(share*float64(len(all)-1))].Round(10 * time.Microsecond)
-		}
-		if what == "quiet" {
-			quiet = at(0.99)
-		}
-		t.Logf("%-11s %6d writes, p50 %v, p99 %v, p99.9 %v, longest %v: p99 is %.1f times the quiet one; longest wait of a bystander for the disk %v, for a processor %v",
-			what, len(all), at(0.5), at(0.99), at(0.999), at(1), float64(at(0.99))/float64(quiet), longest(synced[what]), longest(woken[what]))
+		p99, usual := quantile(all, 0.99), usualP99(all)
+		t.Logf("%-11s %6d writes, p50 %v, p99 %v (%.1f times the quiet one), of a usual second %v (%.1f times), longest %v; longest wait of a bystander for the disk %v, for a processor %v",
+			what, len(all), quantile(all, 0.5), p99, float64(p99)/float64(quantile(quiet, 0.99)), usual, float64(usual)/float64(usualP99(quiet)),
+			quantile(all, 1), quantile(synced[what], 1), quantile(woken[what], 1))
 	}
 }

@@ -210,8 +210,20 @@ func (db *DB) steps() steps {
 		s.rows = max(s.rows, n)
 		s.leaves = max(s.leaves, min(int64(n)*int64(db.file.bolt.Info().PageSize), db.opt.OverlayBudget))
 	}
-	s.pages = db.stride.shorten(s.pages, n, db.pressed())
+	s.pages = db.stride.shorten(db.unhurried(s.pages), n, db.pressed())
 	return s
+}
+
+// leisureShare is which part of its pages a transaction writes while there is time. An append to the log waits for all
+// of them, and on a fast disk whole steps take ten times as long as it does by itself. Shorter ones gain nothing more.
+const leisureShare = 4
+
+// unhurried gives how many of the usual pages a transaction writes: the more, the shorter rests become (see pause).
+func (db *DB) unhurried(usual int) int {
+	if db.awaited() {
+		return usual
+	}
+	return max(int(float64(usual)*min(1-db.room(), 1)), usual/leisureShare, 1)
 }
 
 // ofAnyPages gives steps for rows that have been counted out already.

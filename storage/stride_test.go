@@ -78,3 +78,26 @@ func TestACheckpointLearnsHowFastTheDiskIs(t *testing.T) {
 		t.Error("it has learnt nothing")
 	}
 }
+
+func TestStepsAreShortWhileThereIsTime(t *testing.T) {
+	t.Parallel()
+	const budget = 1 << 20
+	db := tempDB(t, Options{light: true, OverlayBudget: budget})
+	want := func(when string, least, most int) {
+		t.Helper()
+		db.disk.Lock()
+		defer db.disk.Unlock()
+		db.stride.pageTime = time.Microsecond
+		if pages := db.steps().pages; pages < least || pages > most {
+			t.Errorf("%s: steps of %d pages, want %d to %d", when, pages, least, most)
+		}
+	}
+	want("nothing is written", stepPages/leisureShare, stepPages/leisureShare)
+	done := db.Hurry()
+	want("somebody waits", stepPages, stepPages)
+	done()
+	set(db, 1, "a", string(make([]byte, budget/4)))
+	want("writers are halfway to pressing", stepPages/2, stepPages*3/4)
+	set(db, 2, "b", string(make([]byte, budget/2)))
+	want("writers press", stepPages, stepPages)
+}

@@ -218,7 +218,7 @@ func (db *DB) steps() steps {
 // of them, and on a fast disk whole steps take ten times as long as it does by itself. Shorter ones gain nothing more.
 const leisureShare = 4
 
-// unhurried gives how many of the usual pages a transaction writes: the more, the shorter rests become (see pause).
+// unhurried gives how many of the usual pages or rows a transaction writes: the more, the shorter rests become (see pause).
 func (db *DB) unhurried(usual int) int {
 	if db.awaited() {
 		return usual

@@ -231,21 +231,23 @@ func (db *DB) copyOn(c *rowCopy) (size int64, done bool, err error) {
 	if db.copying != c {
 		return 0, false, errors.New("the table was replaced, or the copy had to give way")
 	}
-	if size, err = db.copyStep(); err != nil || !c.done {
+	most := db.opt.steps
+	most.rows = db.unhurried(most.rows) // not bytes: large rows share leaves, which would be written again for each
+	if size, err = db.copyStep(most); err != nil || !c.done {
 		return size, false, err
 	}
 	return size, true, db.takeCopy(c)
 }
 
 // copyStep copies some rows. The caller holds disk, and has written nothing that readers do not see.
-func (db *DB) copyStep() (size int64, err error) {
+func (db *DB) copyStep(most steps) (size int64, err error) {
 	if db.partial { // the copy holds part of the checkpoint, too, and nothing that says so
 		return 0, errors.New("a checkpoint gave way to a snapshot that replaces the table")
 	}
 	if err := db.spare(0); err != nil { // what was free was taken by others
 		return 0, err
 	}
-	if size, err = db.copying.step(db.base, db.opt.steps); err == nil {
+	if size, err = db.copying.step(db.base, most); err == nil {
 		db.crash("compaction-step")
 	}
 	return size, err
@@ -267,7 +269,7 @@ func (db *DB) keepCopyUp(rows int) {
 	db.pace.extend(rows)
 	for ; steps > 0 && !c.done && !db.awaited(); steps-- {
 		started := time.Now()
-		if _, err := db.copyStep(); err != nil {
+		if _, err := db.copyStep(db.opt.steps); err != nil {
 			db.failCopying(err)
 			break
 		}

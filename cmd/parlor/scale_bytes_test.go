@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -85,6 +86,8 @@ type huge struct {
 	values int
 	going  int          // of five, by shrink
 	busy   atomic.Int64 // times that a write was refused because checkpoints did not keep up, or timed out
+
+	restoring atomic.Bool // no majority has the table: after a while the leader says so
 }
 
 func hugeKey(i int) string { return fmt.Sprintf("huge:%09d", i) }
@@ -135,7 +138,7 @@ func (h *huge) insist(t *testing.T, c *rawClient, left []int, send func(i int)) 
 		}
 		again := left[:0]
 		for j, r := range c.flush(t, len(left)) {
-			if mayRetry(r) {
+			if mayRetry(r) || h.restoring.Load() && strings.HasPrefix(string(r), "-CLUSTERDOWN") {
 				h.busy.Add(1)
 				again = append(again, left[j])
 			} else if r[0] == '-' {

@@ -57,6 +57,7 @@ func TestHugeGroup(t *testing.T) {
 	step("one is reseeded", func() { g.mustParlor(t, g.members[2], "cluster", "reseed") }, 0, 1, 1)
 	file := filepath.Join(g.dir, "huge.parlor")
 	step("a backup at full speed", func() { g.mustParlor(t, g.members[1], "backup", file, "--rate", "0") }, 0, 1, 1)
+	h.restoring.Store(true)
 	step("it is restored", func() { g.mustParlor(t, first, "restore", file, "--yes", "--without-backup") }, 1, 2, 2)
 
 	for i, m := range g.members {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -138,7 +137,7 @@ func (h *huge) insist(t *testing.T, c *rawClient, left []int, send func(i int)) 
 		}
 		again := left[:0]
 		for j, r := range c.flush(t, len(left)) {
-			if mayRetry(r) || h.restoring.Load() && strings.HasPrefix(string(r), "-CLUSTERDOWN") {
+			if mayRetry(r) || h.restoring.Load() && bytes.HasPrefix(r, []byte("-CLUSTERDOWN")) {
 				h.busy.Add(1)
 				again = append(again, left[j])
 			} else if r[0] == '-' {

@@ -513,37 +513,6 @@ func TestFewBytesBesideLargeRowsTakeManyTransactions(t *testing.T) {
 	}
 }
 
-// Each transaction writes the list of free pages, and a long one often to the end of the file.
-func TestManyFreePagesMakeForFewerTransactionsWhereThereIsMemory(t *testing.T) {
-	const objects, size, most = 128, 8 << 10, 16 << 10
-	for what, change := range map[string]func(i int) (key, value string){
-		"rows are added":     func(i int) (string, string) { return "h" + objectID(i) + "seen", "1" },
-		"garbage is removed": func(i int) (string, string) { return "g" + objectID(i), "h" },
-	} {
-		transactions := func(budget int64) int64 {
-			db := openDB(t, memDir(t), Options{light: true, GarbageBudget: objects, CompactBytes: -1, OverlayBudget: budget, steps: steps{pages: 16, leaves: most}})
-			defer db.Close()
-			defer db.Hurry()()
-			for i := range objects {
-				set(db, uint64(1+i), "h"+objectID(i)+"body", strings.Repeat("v", size))
-			}
-			set(db, objects+1, "spare", strings.Repeat("v", 32*freeShare*boltPage))
-			checkpoint(t, db)
-			set(db, objects+2, "spare", "is free now")
-			checkpoint(t, db)
-			for i := 0; i < objects; i += 2 {
-				key, value := change(i)
-				set(db, uint64(objects+3+i), key, value)
-			}
-			_, n := written(t, db.file.bolt, func() { checkpoint(t, db) })
-			return n
-		}
-		if tight, roomy := transactions(most), transactions(64*most); roomy > tight/2 {
-			t.Errorf("%s in %d transactions, and in %d with little memory", what, roomy, tight)
-		}
-	}
-}
-
 // wholeCopy is that of a compaction which has come to the end.
 func wholeCopy(t *testing.T, db *DB) *rowCopy {
 	c, err := newCopy(filepath.Join(memDir(t), compactingName), db.base)

@@ -196,21 +196,10 @@ const (
 	stepLeaves = 32 << 20
 )
 
-// freeShare is how many free pages call for one more page in a transaction:
-// each transaction sorts and writes the list of them anew, which must not
-// become most of the work. A long list makes the file grow, too: see "Free pages" in DESIGN.md.
-const freeShare = 128
-
-// steps gives those that fit the disk, and the data file with the free pages that it has. The caller holds disk.
+// steps gives those that fit the disk, and the time that there is. The caller holds disk.
 func (db *DB) steps() steps {
-	s, stats := db.opt.steps, db.file.bolt.Stats()
-	n := (stats.FreePageN + stats.PendingPageN) / freeShare
-	if n > s.pages {
-		s.bytes *= int64(n) / int64(s.pages)
-		s.rows = max(s.rows, n)
-		s.leaves = max(s.leaves, min(int64(n)*int64(db.file.bolt.Info().PageSize), db.opt.OverlayBudget))
-	}
-	s.pages = db.stride.shorten(db.unhurried(s.pages), n, db.pressed())
+	s := db.opt.steps
+	s.pages = db.stride.shorten(db.unhurried(s.pages), db.pressed())
 	return s
 }
 
@@ -272,8 +261,8 @@ func (w *writing) writeAtOnce() error {
 		w.batch = append(w.batch, r)
 		return true
 	})
-	err := w.update(func(tx *bbolt.Tx) error {
-		if n, err := w.put(tx, w.batch, w.db.steps().ofAnyPages()); err != nil {
+	err := w.transact(w.db.update, func(tx *bbolt.Tx) error {
+		if n, err := w.put(tx, w.batch, w.db.opt.steps.ofAnyPages()); err != nil {
 			return err
 		} else if n < len(w.batch) {
 			return errTooMuch
@@ -309,7 +298,7 @@ func (w *writing) writeInSteps() error {
 		return err
 	}
 	db.crash("checkpoint-rows-written")
-	err = w.update(func(tx *bbolt.Tx) error {
+	err = w.transact(db.update, func(tx *bbolt.Tx) error {
 		if err := markWriting(tx, 0); err != nil {
 			return err
 		}
@@ -329,7 +318,7 @@ func (w *writing) step(rows []row) (n int, err error) {
 	if w.db.installing.Load() > 0 {
 		return 0, ErrStale
 	}
-	err = w.update(func(tx *bbolt.Tx) error {
+	err = w.transact(w.db.draft, func(tx *bbolt.Tx) error {
 		if n, err = w.put(tx, rows, w.most()); err != nil {
 			return err
 		}
@@ -367,7 +356,7 @@ func (w *writing) useAgain() error {
 	if d := w.db.opt.Disk(); d.Total > 0 {
 		most = min(most, (d.Free+int64(s.FreePageN*size))/replacedShare)
 	}
-	if int64(s.PendingPageN*size) < most {
+	if int64(s.PendingPageN*size) < most || w.file.anchor != nil { // which keeps them in any case
 		return nil
 	}
 	return w.db.refresh()
@@ -429,10 +418,10 @@ func (w *writing) scattered(rows []row, pages int64) bool {
 	return between > len(rows)/2 && size < pages*int64(w.file.bolt.Info().PageSize)/2
 }
 
-// update runs one transaction of the data file.
-func (w *writing) update(fn func(tx *bbolt.Tx) error) error {
+// transact runs one transaction of the data file, by DB.update or DB.draft.
+func (w *writing) transact(by func(string, func(*bbolt.Tx) error) error, fn func(tx *bbolt.Tx) error) error {
 	before := w.file.bolt.Stats()
-	if err := w.db.update("writing a checkpoint", fn); err != nil {
+	if err := by("writing a checkpoint", fn); err != nil {
 		return err
 	}
 	after := w.file.bolt.Stats()

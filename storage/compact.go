@@ -47,8 +47,7 @@ func (db *DB) fileUse() (used, free int64) {
 	if db.closed {
 		return 0, 0
 	}
-	s := db.file.bolt.Stats()
-	free = int64(s.FreePageN+s.PendingPageN) * int64(db.file.bolt.Info().PageSize)
+	free = db.file.freePages() * int64(db.file.bolt.Info().PageSize)
 	return max(db.base.tx.Size()-free, 0), free
 }
 

@@ -52,8 +52,7 @@ type Options struct {
 	// OverlayBudget is how many bytes of rows in memory the caller lets come
 	// together before it asks for a checkpoint. A checkpoint takes breaks, so
 	// that writes go on beside it: the fewer the nearer the rows written since
-	// come to half of the budget, or of what is left of OverlayHard. A transaction
-	// of a file with many free pages may take as much memory again. 0: 64 MB.
+	// come to half of the budget, or of what is left of OverlayHard. 0: 64 MB.
 	OverlayBudget int64
 	// OverlayHard is with how many bytes of rows in memory the caller has writers
 	// wait until a checkpoint is done. 0: twice the budget.
@@ -98,6 +97,8 @@ type Options struct {
 
 	// steps bounds transactions. Tests make them small.
 	steps steps
+	// draftShare bounds what an anchor keeps. Tests want drafts with few free pages.
+	draftShare int64
 	// leastRun is how many rows make a run; fewer are set one by one. So an
 	// overlay does not get many runs. Tests make small ones.
 	leastRun int
@@ -126,6 +127,7 @@ func (o Options) withDefaults() Options {
 	o.steps.rows = orDefault(o.steps.rows, stepRows)
 	o.steps.bytes = orDefault(o.steps.bytes, stepBytes)
 	o.steps.leaves = orDefault(o.steps.leaves, stepLeaves)
+	o.draftShare = orDefault(o.draftShare, draftShare)
 	o.leastRun = orDefault(o.leastRun, leastRun)
 	o.manyRows = orDefault(o.manyRows, manyRows)
 	o.leastGap = orDefault(o.leastGap, leastGap)
@@ -236,25 +238,34 @@ type DB struct {
 // update runs one transaction of the data file, which the caller says the
 // purpose of.
 func (db *DB) update(what string, fn func(tx *bbolt.Tx) error) error {
-	return db.commit(what, !db.spareList(), fn)
+	return db.commitForGood(what, !db.spareList(), fn)
 }
 
-// commit is update for who says whether the list of free pages is written.
+// commitForGood is update for who says whether the list of free pages is written.
+func (db *DB) commitForGood(what string, listed bool, fn func(tx *bbolt.Tx) error) error {
+	if err := db.commit(what, listed, fn); err != nil {
+		return err
+	}
+	db.file.dropAnchor()
+	db.file.listSum = noteList(db.file.path)
+	return nil
+}
+
 func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err error) {
 	done := db.watch(what, db.opt.CommitTimeout)
 	defer done()
 	defer turnFault(&err)()
-	err = db.file.bolt.Update(func(tx *bbolt.Tx) error {
-		if err := fn(tx); err != nil {
-			return err // the file stays as it is, listed or not
-		}
-		db.file.bolt.NoFreelistSync = !listed
-		return nil
-	})
-	if err == nil {
-		noteList(db.file.path)
+	// Not bbolt's Update: after a panic that reads all of a file without a list, and ends the process at the damage.
+	tx, err := db.file.bolt.Begin(true)
+	if err != nil {
+		return err
 	}
-	return err
+	defer func() { _ = tx.Rollback() }() // nothing, after Commit
+	if err := fn(tx); err != nil {
+		return err // the file stays as it is, listed or not
+	}
+	db.file.bolt.NoFreelistSync = !listed
+	return tx.Commit()
 }
 
 // saved is what a restart would find.
@@ -368,7 +379,7 @@ func (db *DB) openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	noteList(path) // it is as it was, or nobody knows better
+	f.listSum = noteList(path) // it is as it was, or nobody knows better
 	f.damaged, f.cache = db.damaged, newPageCache(db.opt.pager, &db.waits)
 	if db.opt.light {
 		f.bolt.NoSync, f.bolt.AllocSize = true, 1<<15

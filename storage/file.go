@@ -39,6 +39,7 @@ var (
 	metaSelf    = []byte("self")    // incarnation, see journal.go
 	metaWriting = []byte("writing") // 8 bytes: index of the checkpoint that is here in part
 	metaLogged  = []byte("logged")  // Meta.Logged, see loggedMark
+	metaAnchor  = []byte("anchor")  // see anchorMark
 )
 
 const (
@@ -80,8 +81,10 @@ type file struct {
 	replaced context.Context
 	wanted   func() bool // the disk is about to need the room that it takes; set with replaced
 
-	notCompacted bool // it was tried in vain. This and the next are guarded by DB.disk
-	wasUnlisted  bool // the log has told so
+	notCompacted bool    // it was tried in vain. This and the rest are guarded by DB.disk
+	wasUnlisted  bool    // the log has told so
+	listSum      []byte  // of the last transaction that was no draft; nil: it wrote no list
+	anchor       *anchor // nil: no draft was begun since that one
 }
 
 // base is a read transaction of a data file, shared by all readers of one
@@ -97,6 +100,7 @@ type base struct {
 	incarnation [incarnationSize]byte
 	writing     uint64 // index of a checkpoint that is in the file in part; 0: none
 	unlisted    bool   // it has no list of its free pages
+	anchored    bool   // … and a start after a crash needs none
 }
 
 // openFile opens a data file that exists. With want 0 only as much is mapped
@@ -139,6 +143,12 @@ func newFile(b *bbolt.DB, path string, size int64) *file {
 func (f *file) written() int64 {
 	s := f.bolt.Stats()
 	return s.TxStats.GetPageAlloc()
+}
+
+// freePages counts those too that a reader may still need.
+func (f *file) freePages() int64 {
+	s := f.bolt.Stats()
+	return int64(s.FreePageN + s.PendingPageN)
 }
 
 // boltPage is the size of the pages of a new data file. bbolt would take the system's, 16 or 64 KB on some ARM
@@ -292,7 +302,7 @@ func (f *file) begin() (*base, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading data file %s: %w", f.path, err)
 	}
-	b := &base{file: f, tx: tx, unlisted: f.unlisted()}
+	b := &base{file: f, tx: tx, unlisted: f.unlisted(), anchored: f.anchor != nil}
 	open := false
 	defer func() {
 		if !open { // perhaps by a panic of bbolt's, and who closes the file waits for it
@@ -381,17 +391,19 @@ func (b *base) release() {
 }
 
 func (f *file) release() {
-	switch {
-	case f.refs.Add(-1) > 0:
-	case f.replaced != nil && f.raw != nil:
-		go f.giveUp() // whoever reads last need not wait for it
-	default:
-		f.err = f.bolt.Close()
-		if f.raw != nil {
-			_ = f.raw.Close() // nothing was written to it
-		}
-		close(f.done)
+	if f.refs.Add(-1) > 0 {
+		return
 	}
+	f.dropAnchor()
+	if f.replaced != nil && f.raw != nil {
+		go f.giveUp() // whoever reads last need not wait for it
+		return
+	}
+	f.err = f.bolt.Close()
+	if f.raw != nil {
+		_ = f.raw.Close() // nothing was written to it
+	}
+	close(f.done)
 }
 
 func (s State) encode() []byte {

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Each transaction writes the list of the data file's free pages, so that a start need
+// Each transaction but a draft (draft.go) writes the list of the data file's free pages, so that a start need
 // not look for them. A long one makes the file grow until it is compacted ("Free pages"
 // in DESIGN.md). So where that cannot be done, transactions leave the file
 // unlisted. The list is then written for who needs it: a stream, holes, the next start.
@@ -40,7 +40,7 @@ func (db *DB) writeList() error {
 	if d := db.opt.Disk(); d.Total > 0 && d.Free < 2*size { // others write too
 		return fmt.Errorf("%w: not even for the list of its free pages, %d bytes: remove other files from it, or make it larger", ErrNoRoom, size)
 	}
-	if err := db.commit("writing the list of free pages", true, func(*bbolt.Tx) error { return nil }); err != nil {
+	if err := db.commitForGood("writing the list of free pages", true, func(*bbolt.Tx) error { return nil }); err != nil {
 		return db.fatal(fmt.Errorf("writing the list of the free pages of %s: %w", db.file.path, err))
 	}
 	db.crash("list-written")
@@ -54,7 +54,7 @@ func (f *file) unlisted() bool { return f.bolt.NoFreelistSync }
 func (f *file) needsList() bool { return f.unlisted() || listHasChanged(f.path) }
 
 // relist gives a data file that nobody has open its list, if a crash has left it
-// without or the disk has changed it. That reads all of it, and ErrDamaged says what was wrong with its pages;
+// without or the disk has changed it. Drafts are undone. Otherwise that reads all of it, and ErrDamaged says what was wrong with its pages;
 // a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
 // once for each page, keeps all their numbers in a map, and ends the process at damage.
 func relist(path string, opt Options) (err error) {
@@ -71,6 +71,11 @@ func relist(path string, opt Options) (err error) {
 		opt.Logger.Warn("the disk has changed the list of the data file's free pages: it is made anew")
 	case m.freelist != noList:
 		return nil
+	default:
+		if anchor, ok := findAnchor(f, m); ok {
+			opt.Logger.Info("undoing the last steps in the data file, which are done again", "steps", m.tx-anchor.tx)
+			return follow(f, m, anchor)
+		}
 	}
 	started := time.Now()
 	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
@@ -83,15 +88,24 @@ func relist(path string, opt Options) (err error) {
 		return err
 	}
 	opt.crash("list-appended")
-	head, at, err := m.next(f, uint64(int64(len(list))/m.pageSize))
-	if err == nil {
-		err = writeSynced(f, head, at)
+	if err := follow(f, m, boltMeta{root: m.root, freelist: m.pages, pages: m.pages + uint64(int64(len(list))/m.pageSize)}); err != nil {
+		return err
 	}
-	if err == nil {
-		noteList(path)
-		opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
+	opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
+	return nil
+}
+
+// follow has a state whose pages are on disk, and its list, follow the last one of a data file.
+func follow(f *os.File, last, state boltMeta) error {
+	head, at, err := last.next(f, state)
+	if err != nil {
+		return err
 	}
-	return err
+	if err := writeSynced(f, head, at); err != nil {
+		return err
+	}
+	noteList(f.Name())
+	return nil
 }
 
 // findFree gives the numbers of the pages that no tree of an unlisted file has, in order.

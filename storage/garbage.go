@@ -97,18 +97,16 @@ type garbage struct {
 	err  error
 }
 
-// findGarbage gives the keys of some rows, and says whether there may be more.
+// findGarbage gives the keys of some rows, and says whether there are more.
 func findGarbage(rows *bbolt.Bucket, cache *pageCache, most steps) (keys [][]byte, more bool, err error) {
 	g := &garbage{rows: rows, tree: treeOf(rows, cache), most: most}
-	_ = g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room)
-	return g.keys, g.enough(), g.err
+	all := g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room)
+	return g.keys, !all, g.err
 }
-
-func (g *garbage) enough() bool { return len(g.keys) >= g.most.rows || g.size >= g.most.leaves }
 
 // take notes a row; false: no more are wanted.
 func (g *garbage) take(key, stored []byte) bool {
-	if g.enough() {
+	if len(g.keys) >= g.most.rows || g.size >= g.most.leaves {
 		return false
 	}
 	g.keys = append(g.keys, bytes.Clone(key))
@@ -182,19 +180,12 @@ func (g *garbage) room(number, prefixes []byte) bool {
 	return true
 }
 
-const (
-	// garbageStep is how many rows of garbage go in one transaction: many, as
-	// they are neighbours and leave whole pages free.
-	garbageStep = 4096
-	// garbageShare is how many free pages call for one more, see freeShare.
-	garbageShare = 32
-)
+// garbageStep is how many rows of garbage go in one transaction: many, as
+// they are neighbours and leave whole pages free.
+const garbageStep = 4096
 
-// garbageMost is how many rows of garbage the next transaction removes at most.
-func (db *DB) garbageMost() int {
-	s := db.file.bolt.Stats()
-	return max(min(garbageStep, db.opt.steps.rows), (s.FreePageN+s.PendingPageN)/garbageShare)
-}
+// garbageMost is how many rows of garbage a transaction removes at most.
+func (db *DB) garbageMost() int { return min(garbageStep, db.opt.steps.rows) }
 
 // removeGarbage removes at most limit rows of garbage in a transaction of
 // their own, and tells how many. The file must hold a whole checkpoint, or all rows of
@@ -204,7 +195,7 @@ func (db *DB) removeGarbage(limit int) (removed int, err error) {
 	keys, more, err := db.findGarbage(limit)
 	for err == nil && len(keys) > 0 {
 		var fit int
-		if fit, err = db.removeAll(keys); !errors.Is(err, errTooMuch) {
+		if fit, err = db.removeAll(keys, more); !errors.Is(err, errTooMuch) {
 			break
 		}
 		// Fewer then, and those that were found first: a row that names others goes after them.
@@ -218,11 +209,14 @@ func (db *DB) removeGarbage(limit int) (removed int, err error) {
 	return len(keys), nil
 }
 
-// removeAll removes rows in one transaction. With errTooMuch it has removed none, and
-// tells how many would have fit.
-func (db *DB) removeAll(keys [][]byte) (fit int, err error) {
-	gone, most := tombstones(keys), db.steps().ofAnyPages()
-	err = db.update("removing garbage", func(tx *bbolt.Tx) error {
+// removeAll removes rows in one transaction, which may be a draft if more are to follow. With
+// errTooMuch it has removed none, and tells how many would have fit.
+func (db *DB) removeAll(keys [][]byte, more bool) (fit int, err error) {
+	gone, most, transact := tombstones(keys), db.opt.steps.ofAnyPages(), db.update
+	if more {
+		transact = db.draft
+	}
+	err = transact("removing garbage", func(tx *bbolt.Tx) error {
 		from := newRowWriter(tx, db.file.cache, nil)
 		from.bucket.FillPercent = bbolt.DefaultFillPercent // fewer leaves are joined
 		if fit, err = from.putSome(gone, most); err == nil && fit < len(gone) {
@@ -239,7 +233,7 @@ func (db *DB) removeAll(keys [][]byte) (fit int, err error) {
 
 func (db *DB) findGarbage(limit int) (keys [][]byte, more bool, err error) {
 	defer turnFault(&err)()
-	most := steps{rows: limit, leaves: db.steps().leaves}
+	most := steps{rows: limit, leaves: db.opt.steps.leaves}
 	err = db.file.bolt.View(func(tx *bbolt.Tx) (err error) {
 		keys, more, err = findGarbage(tx.Bucket(bucketRows), db.file.cache, most)
 		return err

@@ -85,7 +85,11 @@ func (db *DB) unread() ([]span, error) {
 	if err := db.refresh(); err != nil {
 		return nil, err
 	}
-	if !holesHelp(db.file.raw) || db.file.bolt.Stats().OpenTxN > 1 { // one is everybody's, of the last state
+	readers := db.file.bolt.Stats().OpenTxN - 1 // one is everybody's, of the last state
+	if db.file.anchor != nil {
+		readers-- // it goes with the next list
+	}
+	if !holesHelp(db.file.raw) || readers > 0 {
 		return nil, nil
 	}
 	if db.file.needsList() {

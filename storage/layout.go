@@ -97,9 +97,9 @@ func (m boltMeta) listPages(free []uint64) []byte {
 	return b[:cap(b)]
 }
 
-// next gives what a transaction that has only appended a list of so many pages would
+// next gives what a transaction that leads to the root, list and pages of to would
 // write at last, and where: the two first pages take turns.
-func (m boltMeta) next(f io.ReaderAt, listed uint64) (page []byte, at int64, err error) {
+func (m boltMeta) next(f io.ReaderAt, to boltMeta) (page []byte, at int64, err error) {
 	page = make([]byte, m.pageSize)
 	if _, err := f.ReadAt(page, int64(m.tx%2)*m.pageSize); err != nil {
 		return nil, 0, err
@@ -109,8 +109,9 @@ func (m boltMeta) next(f io.ReaderAt, listed uint64) (page []byte, at int64, err
 	}
 	b, n, id := page[pageHeader:], binary.NativeEndian, (m.tx+1)%2
 	n.PutUint64(page, id)
-	n.PutUint64(b[32:], m.pages)
-	n.PutUint64(b[40:], m.pages+listed)
+	n.PutUint64(b[16:], to.root)
+	n.PutUint64(b[32:], to.freelist)
+	n.PutUint64(b[40:], to.pages)
 	n.PutUint64(b[48:], m.tx+1)
 	n.PutUint64(b[metaLen:], boltSum(b))
 	return page, int64(id) * m.pageSize, nil

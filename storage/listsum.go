@@ -16,7 +16,10 @@ import (
 // to find the free pages anew.
 
 // listSumName has what the first pages said (40 bytes), and a CRC-32 of the pages of the list.
-const listSumName = "free.sum"
+const (
+	listSumName = "free.sum"
+	listSumSize = 5*8 + crc32.Size
+)
 
 // sumOfList gives what that file should hold; nil if the data file has no list, or cannot be read.
 func sumOfList(path string) []byte {
@@ -29,6 +32,11 @@ func sumOfList(path string) []byte {
 	if !ok || m.freelist == noList {
 		return nil
 	}
+	return m.sumOfList(f)
+}
+
+// sumOfList is that of a state which has a list.
+func (m boltMeta) sumOfList(f io.ReaderAt) []byte {
 	at, head := int64(m.freelist)*m.pageSize, make([]byte, pageHeader)
 	if _, err := f.ReadAt(head, at); err != nil {
 		return nil
@@ -44,19 +52,26 @@ func sumOfList(path string) []byte {
 	return sum.Sum(note)
 }
 
+// summedMeta gives the state that a sum is of.
+func summedMeta(sum []byte) boltMeta {
+	u := func(i int) uint64 { return binary.BigEndian.Uint64(sum[8*i:]) }
+	return boltMeta{pageSize: int64(u(0)), root: u(1), freelist: u(2), pages: u(3), tx: u(4)}
+}
+
 func listSumPath(path string) string { return filepath.Join(filepath.Dir(path), listSumName) }
 
-// noteList keeps the sum of a list that has just been written. It writes in place: that takes no room, and
+// noteList keeps the sum of a list that has just been written, and gives it. It writes in place: that takes no room, and
 // makes no file system flush anything.
-func noteList(path string) {
+func noteList(path string) []byte {
 	note := sumOfList(path)
 	if note == nil {
-		return
+		return nil
 	}
 	if f, err := os.OpenFile(listSumPath(path), os.O_WRONLY|os.O_CREATE, 0o600); err == nil {
 		_, _ = f.Write(note)
 		_ = f.Close()
 	}
+	return note
 }
 
 // listHasChanged says whether a data file's list is known not to be as it was written.

@@ -154,7 +154,7 @@ func (m *machine) reopen(t *rapid.T) {
 		Crash: m.point, LookedUp: "acf",
 	}
 	// Few rows at a time, so that most checkpoints take many transactions.
-	opt.leastRun = 2
+	opt.leastRun, opt.draftShare = 2, 1
 	opt.manyRows = rapid.SampledFrom([]int{2, 5, manyRows}).Draw(t, "changes that make a list")
 	opt.leastGap = rapid.IntRange(1, 3).Draw(t, "deleted rows in a gap")
 	if rapid.Bool().Draw(t, "a full disk") {

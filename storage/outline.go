@@ -89,7 +89,7 @@ type Stats struct {
 	PendingPages     int           // free, but perhaps still read
 	Unlisted         bool          // the file does not say which these are: a start after a crash reads all of it
 	PageSize         int           // bytes
-	Readers          int           // transactions of long reads and streams, and one for short reads
+	Readers          int           // transactions of long reads and streams, one for short reads, and at times one for drafts
 	Checkpoints      uint64        // written since the start
 	LastCheckpoint   time.Duration // time that the last one took
 	GarbageCollected uint64        // rows of deleted objects removed since the start
@@ -136,7 +136,7 @@ func (db *DB) Stats() Stats {
 		s.TakenBytes = taken(f.raw)
 	}
 	s.FreePages, s.PendingPages = bolt.FreePageN, bolt.PendingPageN
-	s.Unlisted = o.base.unlisted
+	s.Unlisted = o.base.unlisted && !o.base.anchored
 	s.PageSize, s.Readers = f.bolt.Info().PageSize, bolt.OpenTxN
 	return s
 }

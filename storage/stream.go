@@ -49,7 +49,7 @@ type Stream struct {
 // OpenStream begins a snapshot of the last checkpoint. If the data file holds part
 // of the next one only, it waits for that to be finished: it is a large one, there is
 // little room, or the last process was ended while it wrote it. So it does for
-// any checkpoint if the file is unlisted (freelist.go).
+// any checkpoint if the file has no list of its free pages (freelist.go, draft.go).
 func (db *DB) OpenStream() (*Stream, error) {
 	b, err := db.wholeBase()
 	if err != nil {

@@ -6,11 +6,9 @@ import "time"
 // volumes of clouds do, needs a second for a whole step of scattered ones. So steps are as long as the disk has been fast.
 
 const (
-	// A transaction is to keep the disk for briefHold; for pressedHold when writers wait for the checkpoint anyway;
-	// for longestHold when fewer pages would make the list of free ones most of the work.
+	// A transaction is to keep the disk for briefHold; for pressedHold when writers wait for the checkpoint anyway.
 	briefHold   = 50 * time.Millisecond
 	pressedHold = 250 * time.Millisecond
-	longestHold = time.Second
 	// leastPages is what a transaction may write on any disk: each has two syncs and the way from the root besides.
 	leastPages = 32
 	// firstPageTime is what a page is believed to take before any was written.
@@ -35,13 +33,11 @@ func (s *stride) pages(within time.Duration) int {
 	return max(int(within/s.pageTime), leastPages)
 }
 
-// shorten gives the pages of a step: usual ones on a disk that is fast, and forList if the list of free pages calls for more.
-func (s *stride) shorten(usual, forList int, pressed bool) int {
+// shorten gives the pages of a step: usual ones on a disk that is fast.
+func (s *stride) shorten(usual int, pressed bool) int {
 	hold := briefHold
 	if pressed {
 		hold = pressedHold
 	}
-	// However slow the disk seems: to write a long list may take all that time by itself.
-	forList = min(forList, max(s.pages(longestHold), forList/8))
-	return max(min(usual, s.pages(hold)), forList)
+	return min(usual, s.pages(hold))
 }

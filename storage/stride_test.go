@@ -11,9 +11,9 @@ type simulatedDisk struct{ syncs, page time.Duration }
 func (d simulatedDisk) takes(pages int) time.Duration { return d.syncs + time.Duration(pages)*d.page }
 
 // run writes transactions, and gives the pages of the last and the time of the longest.
-func (d simulatedDisk) run(s *stride, transactions, forList int, pressed bool) (pages int, longest time.Duration) {
+func (d simulatedDisk) run(s *stride, transactions int, pressed bool) (pages int, longest time.Duration) {
 	for range transactions {
-		pages = s.shorten(stepPages, forList, pressed)
+		pages = s.shorten(stepPages, pressed)
 		s.note(int64(pages), d.takes(pages))
 		longest = max(longest, d.takes(pages))
 	}
@@ -26,33 +26,29 @@ func TestStepsFitTheDisk(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		disk        simulatedDisk
-		forList     int
 		pressed     bool
 		least, most int           // pages in the end
 		longest     time.Duration // the first ones included
 	}{
-		{"a fast disk", fast, 0, false, stepPages, stepPages, briefHold},
-		{"a fast disk and many free pages", fast, 20_000, false, 20_000, 20_000, longestHold},
-		{"500 requests a second", volume, 0, false, leastPages, leastPages, 110 * ms},
-		{"… while writers wait", volume, 0, true, 110, 125, 510 * ms},
-		{"… and a gigabyte is free", volume, 2048, false, 450, 500, 2010 * ms},
-		{"100 requests a second", throttled, 0, true, leastPages, leastPages, 2600 * ms},
-		{"a list that takes seconds by itself", simulatedDisk{2 * time.Second, fast.page}, 80_000, false, 10_000, 10_000, 2200 * ms},
+		{"a fast disk", fast, false, stepPages, stepPages, briefHold},
+		{"500 requests a second", volume, false, leastPages, leastPages, 110 * ms},
+		{"… while writers wait", volume, true, 110, 125, 510 * ms},
+		{"100 requests a second", throttled, true, leastPages, leastPages, 2600 * ms},
 	} {
-		pages, longest := tc.disk.run(&stride{firstPageTime}, 200, tc.forList, tc.pressed)
+		pages, longest := tc.disk.run(&stride{firstPageTime}, 200, tc.pressed)
 		if pages < tc.least || pages > tc.most || longest > tc.longest {
 			t.Errorf("%s: steps of %d pages, and the longest took %v", tc.name, pages, longest)
 		}
 	}
 
 	s := &stride{firstPageTime}
-	volume.run(s, 10, 0, true)
-	fast.run(s, 3, 0, true) // these pages lie together
-	if _, longest := volume.run(s, 1, 0, true); longest > 2*pressedHold {
+	volume.run(s, 10, true)
+	fast.run(s, 3, true) // these pages lie together
+	if _, longest := volume.run(s, 1, true); longest > 2*pressedHold {
 		t.Errorf("after a few quick steps one takes %v", longest)
 	}
 	s.note(2, time.Second)
-	if pages, _ := fast.run(s, 60, 0, false); pages != stepPages {
+	if pages, _ := fast.run(s, 60, false); pages != stepPages {
 		t.Errorf("a disk that has become fast gets steps of %d pages", pages)
 	}
 }

@@ -28,10 +28,10 @@ import (
 const untilMemoryIsBack = 20 * time.Second
 
 // TestStallFigures measures how long a write takes while checkpoints are written, while
-// a crowd reads much, while most is deleted, while the table is compacted and while a new node
-// receives a snapshot, beside how long it takes when nothing of that goes on. PARLOR_STALLS is
-// how many seconds of checkpoints, PARLOR_NODES how many nodes, three if it is not set. It judges
-// nothing: the figures go into docs/benchmarks.md. See make stalls.
+// a crowd reads much, while most is deleted, while checkpoints meet many free pages, while the table is compacted
+// and while a new node receives a snapshot, beside how long it takes when nothing of that goes on.
+// PARLOR_STALLS is how many seconds of checkpoints, PARLOR_NODES how many nodes, three if it is not set.
+// It judges nothing: the figures go into docs/benchmarks.md. See make stalls.
 func TestStallFigures(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_STALLS"))
 	if err != nil {
@@ -53,17 +53,25 @@ func TestStallFigures(t *testing.T) {
 
 	w := startWrites(t, leader.resp)
 	disk, clock := witness(t, syncBlock(t)), witness(t, func() {})
-	select {
-	case <-time.After(time.Duration(seconds) * time.Second):
-	case <-t.Context().Done():
-		t.Fatal("interrupted")
+	letCheckpointsPass := func() {
+		select {
+		case <-time.After(time.Duration(seconds) * time.Second):
+		case <-t.Context().Done():
+			t.Fatal("interrupted")
+		}
 	}
+	letCheckpointsPass()
 
 	phases.set("long reads")
 	readMuch(t, leader.resp)
 
 	phases.set("deleting")
-	removeLarge(t, client, large)
+	removeLarge(t, client, 0, large*2/5) // too little for a compaction
+	phases.set("")
+	letCheckpointsPass()
+
+	phases.set("deleting")
+	removeLarge(t, client, large*2/5, large)
 	phases.set("")
 	phases.until(t, func(now string) bool { return now == "compaction" })
 	phases.until(t, func(now string) bool { return now != "compaction" && phases.compacted() >= len(g.members) })
@@ -158,11 +166,11 @@ func fillSmall(t *testing.T, client *redis.Client) {
 	}
 }
 
-// removeLarge deletes what fillState wrote, a little at a time.
-func removeLarge(t *testing.T, client *redis.Client, bytes int) {
+// removeLarge deletes what fillState wrote between two of its bytes, a little at a time.
+func removeLarge(t *testing.T, client *redis.Client, from, to int) {
 	t.Helper()
 	const value = 8 << 10
-	for i := 0; i < bytes/value; {
+	for i := from / value; i < to/value; {
 		keys := make([]string, 0, 50)
 		for range cap(keys) {
 			keys = append(keys, fmt.Sprintf("filled:%08d", i))
@@ -348,6 +356,9 @@ func (p *phases) look(ctx context.Context, g *localGroup) {
 			now = "compaction"
 		} else if v["parlor_checkpoint_running"] > 0 && now == "quiet" {
 			now = "checkpoint"
+			if v["parlor_table_reusable_bytes"] > 128<<20 {
+				now = "many free"
+			}
 		}
 	}
 	p.mu.Lock()
@@ -473,7 +484,7 @@ func (p *phases) report(t *testing.T, writes, disk, clock []sample) {
 	if len(quiet) == 0 {
 		t.Fatal("there was no quiet time to compare with")
 	}
-	for _, what := range []string{"quiet", "checkpoint", "long reads", "deleting", "compaction", "snapshot"} {
+	for _, what := range []string{"quiet", "checkpoint", "long reads", "deleting", "many free", "compaction", "snapshot"} {
 		all := written[what]
 		if len(all) == 0 {
 			t.Logf("%-11s nothing was written", what)

@@ -34,6 +34,7 @@ var moments = []moment{
 	{"a compaction", disk.Event{Path: "compacting", Renamed: true}, 5, linger},
 	{"the installation of a snapshot", disk.Event{Path: "incoming-", Renamed: true}, 8, leaveBehind},
 	{"a checkpoint of an unlisted table", disk.Event{Path: "checkpoint.journal"}, 16, awaitUnlisted},
+	{"the drafts of a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, awaitFreePages},
 }
 
 // cutTable cuts the power at each of these moments, and in half of the starts after them.
@@ -42,9 +43,10 @@ func cutTable(g *group, seed uint64, rounds int) error {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	v := newValues(rng.Uint64())
 	looked := func() int { return g.logged("to find its free pages") }
-	for round := 0; round < rounds || looked() == 0; round++ { // making holes may have listed the table just before
+	undone := func() int { return g.logged("undoing the last steps") }
+	for round := 0; round < rounds || looked() == 0 || undone() == 0; round++ { // the table may have been listed just before
 		if round == rounds+5 {
-			return errors.New("no cut has met an unlisted table")
+			return fmt.Errorf("%d cuts have met an unlisted table, %d a draft", looked(), undone())
 		}
 		for _, m := range moments {
 			story, err := m.cut(g, v, rng)
@@ -68,8 +70,8 @@ func cutTable(g *group, seed uint64, rounds int) error {
 			return fmt.Errorf("%w%s", err, out)
 		}
 	}
-	fmt.Printf("%d acknowledged values, none lost; %d starts finished a checkpoint, %d looked for free pages\n",
-		v.acked.Load(), g.logged("finished the checkpoint"), looked())
+	fmt.Printf("%d acknowledged values, none lost; %d starts finished a checkpoint, %d looked for free pages, %d undid drafts\n",
+		v.acked.Load(), g.logged("finished the checkpoint"), looked(), undone())
 	return nil
 }
 
@@ -160,19 +162,33 @@ func leaveBehind(g *group, v *values) ([]*machine, error) {
 func awaitUnlisted(g *group, v *values) ([]*machine, error) {
 	defer v.holds.Store(true)
 	return g.machines[:1], await("the first node's table to be unlisted", func() bool {
-		resp, err := http.Get("http://" + g.machines[0].http + "/metrics")
-		if err != nil {
-			return false
-		}
-		defer resp.Body.Close()
-		metrics, _ := io.ReadAll(resp.Body)
-		gauge := func(name string) (value int) {
-			_, rest, _ := strings.Cut(string(metrics), "\n"+name+" ")
-			_, _ = fmt.Sscan(rest, &value)
-			return value
-		}
-		return gauge("parlor_table_unlisted") == 1 && gauge("parlor_table_free_pages") > 40<<20/4096
+		gauge := g.machines[0].gauges()
+		return gauge("parlor_table_unlisted") == 1 && gauge("parlor_table_free_pages") > manyFree
 	})
+}
+
+// awaitFreePages ends when the second table, which has room, has so many that most of its steps are drafts.
+func awaitFreePages(g *group, v *values) ([]*machine, error) {
+	defer v.holds.Store(true)
+	return g.machines[1:2], await("the second node's table to have many free pages", func() bool {
+		return g.machines[1].gauges()("parlor_table_free_pages") > manyFree
+	})
+}
+
+const manyFree = 40 << 20 / 4096 // pages
+
+// gauges asks a node for its metrics. All are 0 if it does not answer.
+func (m *machine) gauges() func(name string) int {
+	var metrics []byte
+	if resp, err := http.Get("http://" + m.http + "/metrics"); err == nil {
+		metrics, _ = io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+	}
+	return func(name string) (value int) {
+		_, rest, _ := strings.Cut(string(metrics), "\n"+name+" ")
+		_, _ = fmt.Sscan(rest, &value)
+		return value
+	}
 }
 
 // logged tells how often the nodes have said something.

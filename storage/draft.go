@@ -25,10 +25,10 @@ const draftShare = 8
 
 // draft is update for a transaction that a crash may undo. The caller holds disk.
 func (db *DB) draft(what string, fn func(tx *bbolt.Tx) error) error {
-	f := db.file
-	if f.listSum == nil || f.kept()+int64(db.opt.steps.pages) > f.freePages()/db.opt.draftShare || db.spareList() {
+	if !db.mayDraft() {
 		return db.update(what, fn)
 	}
+	f := db.file
 	if f.anchor == nil {
 		tx, err := f.bolt.Begin(false)
 		if err != nil {
@@ -42,6 +42,15 @@ func (db *DB) draft(what string, fn func(tx *bbolt.Tx) error) error {
 		}
 		return tx.Bucket(bucketMeta).Put(metaAnchor, anchorMark(uint64(tx.ID()), f.listSum))
 	})
+}
+
+// mayDraft says whether there is a state to go back to, and free pages enough to keep it for one more step.
+func (db *DB) mayDraft() bool {
+	f, step := db.file, int64(db.opt.steps.pages)
+	if db.pressed() {
+		step *= hasteFactor
+	}
+	return f.listSum != nil && f.kept()+step <= f.freePages()/db.opt.draftShare && !db.spareList()
 }
 
 // freed grows by the pages that transactions free, and by those that they add to the file.

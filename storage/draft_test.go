@@ -170,7 +170,8 @@ func TestWhoMeetsDrafts(t *testing.T) {
 		},
 		"holes": func(a *airy) error {
 			if !holesHelp(a.file.raw) {
-				return a.listForStream()
+				_ = sendAll(t, a.DB)
+				return nil
 			}
 			given, err := a.GiveBack(noLimit)
 			if err == nil && given == 0 {
@@ -199,6 +200,32 @@ func TestWhoMeetsDrafts(t *testing.T) {
 		if err := a.Close(); err != nil { // it would wait for an anchor of the former file
 			t.Errorf("closing after %s: %v", who, err)
 		}
+	}
+}
+
+// Each draft takes away the list that was just written for the stream: it must not ask again and again.
+func TestAStreamBeginsAmongDrafts(t *testing.T) {
+	t.Parallel()
+	a := newAiry(t)
+	a.leaveGarbage()
+	a.draftSome()
+	lists, written := 0, make(chan struct{})
+	a.opt.Crash = func(point string) {
+		if point != "list-written" {
+			return
+		}
+		if lists++; lists == 1 {
+			close(written)
+		}
+	}
+	a.work.Go(func() {
+		<-written
+		for more := true; more; {
+			_, more = a.collect()
+		}
+	})
+	if _, err := receive(memDB(t), sendAll(t, a.DB), nil); err != nil || lists != 1 {
+		t.Errorf("%d lists were written, error %v", lists, err)
 	}
 }
 

@@ -99,28 +99,31 @@ func (db *DB) wholeBase() (*base, error) {
 		case listed:
 			return b, nil
 		default:
-			if err := db.listForStream(); err != nil {
-				return nil, err
-			}
+			return db.listedBase()
 		}
 	}
 }
 
-// listForStream has readers look at the data file as it is now, with its list.
-func (db *DB) listForStream() error {
+// listedBase writes the list, and gives the data file as it is then, retained: the next
+// transaction may follow at once, and write none again.
+func (db *DB) listedBase() (*base, error) {
 	defer db.Hurry()() // a checkpoint that takes its time has the disk
 	db.disk.Lock()
 	defer db.disk.Unlock()
 	if err := db.usable(); err != nil {
-		return err
+		return nil, err
 	}
 	if db.partial {
-		return ErrUnsettled
+		return nil, ErrUnsettled
 	}
 	if err := db.writeList(); err != nil {
-		return err
+		return nil, err
 	}
-	return db.refresh()
+	if err := db.refresh(); err != nil {
+		return nil, err
+	}
+	db.base.retain()
+	return db.base, nil
 }
 
 // writeTo writes the data file and the trailer.

@@ -132,7 +132,10 @@ func newRowWriter(tx *bbolt.Tx, cache *pageCache, memory []byte) *rowWriter {
 func (w *rowWriter) putSome(rows []row, most steps) (n int, err error) {
 	const some = 16 // rows between two looks at the pages
 	for leaves := int64(0); n < len(rows) && leaves < most.leaves; {
-		expected, size := w.expect(rows[n:], most.leaves-leaves)
+		expected, size, err := w.expect(rows[n:], most.leaves-leaves)
+		if err != nil {
+			return n, fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
 		leaves += size
 		for _, r := range rows[n : n+expected] {
 			if err := w.put(r.key, r.value); err != nil {
@@ -154,17 +157,17 @@ func (w *rowWriter) nodes() int64 {
 
 // expect brings the leaves into memory that are written anew for the first n of rows, and
 // says how large they are: about most bytes, or less. In a warm table one stands for all that
-// are small.
-func (w *rowWriter) expect(rows []row, most int64) (n int, size int64) {
+// are small. The error is damage to a node that bbolt may join one of them with.
+func (w *rowWriter) expect(rows []row, most int64) (n int, size int64, damage error) {
 	if w.tree.cache == nil {
-		return len(rows), 0
+		return len(rows), 0, nil
 	}
 	if !w.tree.cold() {
 		w.tree.bring(errand{kind: toLeaves, rows: rows[:1], most: most}, patience{})
 	}
 	r, _ := w.tree.bring(errand{kind: toLeaves, rows: rows, most: most, trusts: !w.tree.cold()}, patience{})
 	n, _ = slices.BinarySearchFunc(rows, r.edge, func(r row, key []byte) int { return bytes.Compare(r.key, key) })
-	return n + 1, r.passed
+	return n + 1, r.passed, r.damage
 }
 
 // put writes a row, or removes it if the value is nil.

@@ -72,6 +72,7 @@ type scout struct {
 type report struct {
 	edge   []byte // the last key that a walk can go to, or that can be written; nil: he has not come to any
 	passed int64  // bytes of leaves and of large rows
+	damage error  // of a node that nobody else would look at, see toNeighbours
 }
 
 // errand is what a scout is sent for.
@@ -213,7 +214,7 @@ func (s *scout) passRows(n *node, at int) (more bool) {
 
 // toLeaves passes the leaves below a node that bbolt writes anew, each as a whole, for rows in
 // order: those that they belong in, and those that it joins one with of which little is left.
-// It says whether the node is such a one.
+// It says whether the node is such a one, or above one.
 func (s *scout) toLeaves(page uint64, rows []row) (dwindles bool) {
 	n, ok := s.node(page)
 	if !ok {
@@ -235,25 +236,28 @@ func (s *scout) toLeaves(page uint64, rows []row) (dwindles bool) {
 		}
 		at := next - 1
 		if s.toLeaves(n.child(at), rows[:below]) {
-			s.toNeighbour(&n, at, before)
+			s.toNeighbours(&n, at, before)
+			dwindles = true
 		}
 		rows, before = rows[below:], at
 	}
-	return false
+	return dwindles
 }
 
-// toNeighbour passes the leaf that bbolt joins a child of a branch with: the one before it, or for
-// the first the second. But not one that he has passed.
-func (s *scout) toNeighbour(branch *node, child, passed int) {
-	at := child - 1
-	if child == 0 {
-		at = 1
-	}
-	if at == passed || at == branch.count {
-		return
-	}
-	if n, ok := s.node(branch.child(at)); ok {
-		s.passLeaf(&n)
+// toNeighbours goes to the nodes that bbolt may join a child of a branch with, but not to one that he has passed: the one
+// before it, or the one behind if it is the first or becomes that. No row leads there, so he sees to it that they are sound.
+func (s *scout) toNeighbours(branch *node, child, passed int) {
+	for _, at := range [...]int{child - 1, child + 1} {
+		if at < 0 || at == passed || at == branch.count {
+			continue
+		}
+		lacking := len(s.lacking)
+		if n, ok := s.node(branch.child(at)); ok && n.leaf && (at < child || child == 0) {
+			s.passLeaf(&n)
+		}
+		if len(s.lacking) == lacking && s.damage == nil {
+			_, s.damage = s.soundChild(branch, at)
+		}
 	}
 }
 

@@ -40,6 +40,15 @@ func (n *node) beginsWith(first []byte) error {
 	return nil
 }
 
+// soundChild is soundNode for an element of a branch, which must know it.
+func (t *tree) soundChild(branch *node, at int) (node, error) {
+	n, err := t.soundNode(branch.child(at))
+	if err != nil {
+		return n, err
+	}
+	return n, n.beginsWith(branch.key(at))
+}
+
 // childFor gives the element of a branch that a key is below.
 func (n *node) childFor(key []byte) int {
 	at := n.search(key)
@@ -184,22 +193,19 @@ func (t *tree) soundLeaf(key []byte) (leafKeys, error) {
 	if t.mapped == nil {
 		return keys, nil
 	}
-	page, first := t.root, []byte(nil)
-	for range mostDepth {
-		n, err := t.soundNode(page)
-		if err == nil && first != nil {
-			err = n.beginsWith(first)
-		}
-		if err != nil || n.leaf {
-			return keys, err
+	n, err := t.soundNode(t.root)
+	for depth := 0; err == nil && !n.leaf; depth++ {
+		if depth == mostDepth {
+			return keys, fmt.Errorf("page %d is below itself", n.from/t.pageSize)
 		}
 		at := n.childFor(key)
-		if page, first = n.child(at), n.key(at); at > 0 {
-			keys.from = first
+		if at > 0 {
+			keys.from = n.key(at)
 		}
 		if at+1 < n.count {
 			keys.to = n.key(at + 1)
 		}
+		n, err = t.soundChild(&n, at)
 	}
-	return keys, fmt.Errorf("page %d is below itself", page)
+	return keys, err
 }

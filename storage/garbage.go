@@ -184,8 +184,8 @@ func (g *garbage) room(number, prefixes []byte) bool {
 // they are neighbours and leave whole pages free.
 const garbageStep = 4096
 
-// garbageMost is how many rows of garbage a transaction removes at most.
-func (db *DB) garbageMost() int { return min(garbageStep, db.opt.steps.rows) }
+// garbageMost is how many rows of garbage the next transaction removes at most.
+func (db *DB) garbageMost() int { return min(db.unhurried(garbageStep), db.opt.steps.rows) }
 
 // removeGarbage removes at most limit rows of garbage in a transaction of
 // their own, and tells how many. The file must hold a whole checkpoint, or all rows of

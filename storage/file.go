@@ -79,7 +79,8 @@ type file struct {
 	// replaced is nil as long as the file has its name. When it ends there is no
 	// time to let the file go slowly.
 	replaced context.Context
-	wanted   func() bool // the disk is about to need the room that it takes; set with replaced
+	wanted   func() bool   // the disk is about to need the room that it takes; set with replaced
+	shedRest time.Duration // likewise
 
 	notCompacted bool    // it was tried in vain. This and the rest are guarded by DB.disk
 	wasUnlisted  bool    // the log has told so

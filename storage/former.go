@@ -9,38 +9,35 @@ import (
 // left. To unmap and close it at once would take the system some 50 ms for each
 // gigabyte that it keeps of it, in which it does nothing else on that processor,
 // and where several nodes are on one machine all their files tend to go at the
-// same time. So it goes in pieces, with rests: some seconds for each gigabyte. But writes are
+// same time. And a virtual machine that gives free memory back to its host stands still for half a second
+// for each gigabyte, every two seconds for what was freed in these. So it goes in pieces, with rests. But writes are
 // admitted as if it were gone (Passing), and may come faster: on a disk that is short of
 // room there are no rests.
 
 const (
-	formerPiece = 4 << 20               // that is taken out of the address space at a time
-	formerRest  = 10 * time.Millisecond // at least; and restFactor times as long as the piece took
-	shedPiece   = 1 << 20
+	shedPiece  = 1 << 20
+	formerRest = 10 * time.Millisecond // after each, at least; and restFactor times as long as it took
+	gentleRest = 64 * time.Millisecond // … where its room is not needed
+	gentleTime = 5 * time.Minute       // of all these rests: a larger file goes faster
 )
 
-// giveUp closes the file, and takes from it what it has. Nobody reads it.
+// shedRest is the least rest after each piece of a former data file that has so many bytes.
+func (db *DB) shedRest(size int64) time.Duration {
+	if db.spare(size) != nil { // a compaction or a snapshot would have to wait for it
+		return formerRest
+	}
+	return max(min(gentleRest, gentleTime/time.Duration(size/shedPiece+1)), formerRest)
+}
+
+// giveUp takes from the file what it has, and closes it. Nobody reads it. It stays mapped
+// meanwhile: each piece leaves the address space and the system's memory when it is cut off.
 func (f *file) giveUp() {
 	defer close(f.done)
 	defer f.raw.Close()
-	info, err := f.raw.Stat()
-	if err != nil {
-		f.err = f.bolt.Close()
-		return
-	}
-	rests := true
-	for at := int64(0); rests && at < info.Size(); at += formerPiece {
-		begun := time.Now()
-		forgetPages(f.bolt, at, min(formerPiece, info.Size()-at))
-		rests = f.rest(time.Since(begun))
-	}
-	f.err = f.bolt.Close()
-	if hasName(f.raw) {
-		return // somebody has linked to it, and wants it as it is
-	}
-	if rests {
+	if !hasName(f.raw) { // or somebody has linked to it, and wants it as it is
 		_ = Shed(f.raw, 0, f.rest) // if it does not, it goes at once
 	}
+	f.err = f.bolt.Close()
 }
 
 // Shed shortens a file to size, piece by piece from its end. rest is called
@@ -71,7 +68,7 @@ func (f *file) rest(worked time.Duration) bool {
 	if f.wanted() {
 		return f.replaced.Err() == nil
 	}
-	return rest(f.replaced, max(formerRest, restFactor*worked))
+	return rest(f.replaced, max(f.shedRest, restFactor*worked))
 }
 
 // shortOfRoom says whether the disk may not hold what the next checkpoint writes: rows go

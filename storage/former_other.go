@@ -2,15 +2,9 @@
 
 package storage
 
-import (
-	"os"
-
-	"go.etcd.io/bbolt"
-)
+import "os"
 
 // openRaw: elsewhere a file that is replaced goes at once, and has no holes.
 func openRaw(string) (*os.File, error) { return nil, nil }
 
 func hasName(*os.File) bool { return true }
-
-func forgetPages(*bbolt.DB, int64, int64) {}

@@ -116,6 +116,25 @@ func TestAFormerFileDoesNotRestOnADiskThatFillsUp(t *testing.T) {
 	}
 }
 
+func TestAFormerFileTakesItsTimeWhereNobodyWaitsForItsRoom(t *testing.T) {
+	t.Parallel()
+	const gb = 1 << 30
+	for _, c := range []struct {
+		size, free  int64
+		least, most time.Duration // until it is gone
+	}{
+		{gb, 100 * gb, time.Minute, 70 * time.Second},
+		{gb, gb, 10 * time.Second, 11 * time.Second},
+		{20 * gb, 100 * gb, 4 * time.Minute, 5 * time.Minute},
+		{60 * gb, 100 * gb, 10 * time.Minute, 11 * time.Minute},
+	} {
+		db := &DB{opt: Options{Disk: func() Disk { return Disk{Total: 200 * gb, Free: c.free} }}}
+		if takes := db.shedRest(c.size) * time.Duration(c.size/shedPiece); takes < c.least || takes > c.most {
+			t.Errorf("%d GB go in %v with %d GB free", c.size/gb, takes, c.free/gb)
+		}
+	}
+}
+
 func sizeNow(t *testing.T, f *os.File) int64 {
 	t.Helper()
 	info, err := f.Stat()

@@ -306,6 +306,7 @@ func (db *DB) swapFile(tmp string) (*file, *base, error) {
 		return nil, nil, err
 	}
 	db.file.replaced, db.file.wanted = db.ctx, db.shortOfRoom // before the last reference to it is given up
+	db.file.shedRest = db.shedRest(db.base.tx.Size())
 	db.crash("file-renamed")
 	// It belongs to the file before. If it survives, it is known for that.
 	if err := db.removeJournal(); err != nil {

@@ -9,8 +9,8 @@ import (
 // left. To unmap and close it at once would take the system some 50 ms for each
 // gigabyte that it keeps of it, in which it does nothing else on that processor,
 // and where several nodes are on one machine all their files tend to go at the
-// same time. And a virtual machine that gives free memory back to its host stands still for half a second
-// for each gigabyte, every two seconds for what was freed in these. So it goes in pieces, with rests. But writes are
+// same time. And a virtual machine that gives free memory back to its host stands still
+// for half a second for each gigabyte. So it goes in pieces, with rests. But writes are
 // admitted as if it were gone (Passing), and may come faster: on a disk that is short of
 // room there are no rests.
 

@@ -251,6 +251,7 @@ func (db *DB) commitForGood(what string, listed bool, fn func(tx *bbolt.Tx) erro
 	return nil
 }
 
+// commit is what drafts and other transactions have in common. It leaves the anchor as it is.
 func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err error) {
 	done := db.watch(what, db.opt.CommitTimeout)
 	defer done()

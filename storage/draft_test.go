@@ -61,14 +61,17 @@ func (a *airy) leaveGarbage() {
 	checkpoint(a.t, a.DB)
 }
 
-// draftSome leaves the data file after some drafts, which have removed garbage.
-func (a *airy) draftSome() {
-	a.t.Helper()
-	for n := 0; n < 3 || listed(a.t, a.dir); n++ {
+// amongDrafts gives one whose last transactions were drafts that have removed garbage, of which more is left.
+func amongDrafts(t *testing.T) *airy {
+	t.Helper()
+	a := newAiry(t)
+	a.leaveGarbage()
+	for n := 0; n < 3 || listed(t, a.dir); n++ {
 		if _, more := a.collect(); !more {
-			a.t.Fatal("no draft has removed garbage")
+			t.Fatal("no draft has removed garbage")
 		}
 	}
+	return a
 }
 
 // crash gives the folder that a kill would leave.
@@ -188,9 +191,8 @@ func TestWhoMeetsDrafts(t *testing.T) {
 			return nil
 		},
 	} {
-		a := newAiry(t)
-		a.leaveGarbage()
-		if a.draftSome(); a.Stats().Unlisted {
+		a := amongDrafts(t)
+		if a.Stats().Unlisted {
 			t.Error("operators are told that a start would read all of the file")
 		}
 		if err := meet(a); err != nil || !listed(t, a.dir) {
@@ -206,9 +208,7 @@ func TestWhoMeetsDrafts(t *testing.T) {
 // Each draft takes away the list that was just written for the stream: it must not ask again and again.
 func TestAStreamBeginsAmongDrafts(t *testing.T) {
 	t.Parallel()
-	a := newAiry(t)
-	a.leaveGarbage()
-	a.draftSome()
+	a := amongDrafts(t)
 	lists, written := 0, make(chan struct{})
 	a.opt.Crash = func(point string) {
 		if point != "list-written" {
@@ -232,9 +232,7 @@ func TestAStreamBeginsAmongDrafts(t *testing.T) {
 // A wrong anchor would have pages that were written over since, or a list that gives away rows.
 func TestAnAnchorThatCannotBeBelieved(t *testing.T) {
 	t.Parallel()
-	a := newAiry(t)
-	a.leaveGarbage()
-	a.draftSome()
+	a := amongDrafts(t)
 	anchor := summedMeta(a.file.listSum)
 	turnBit := func(path string, at func(data []byte) int) error {
 		data, err := os.ReadFile(path)
@@ -280,9 +278,7 @@ func TestAnAnchorThatCannotBeBelieved(t *testing.T) {
 // bbolt looks for the free pages when it takes such a transaction back, and would end the process where nobody can tell why.
 func TestDamageThatADraftMeetsIsTold(t *testing.T) {
 	t.Parallel()
-	a := newAiry(t)
-	a.leaveGarbage()
-	a.draftSome()
+	a := amongDrafts(t)
 	f, err := os.OpenFile(a.Path(), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -80,7 +80,7 @@ type file struct {
 	// time to let the file go slowly.
 	replaced context.Context
 	wanted   func() bool   // the disk is about to need the room that it takes; set with replaced
-	shedRest time.Duration // likewise
+	shedRest time.Duration // at least, after each piece of it that goes; set with replaced
 
 	notCompacted bool    // it was tried in vain. This and the rest are guarded by DB.disk
 	wasUnlisted  bool    // the log has told so

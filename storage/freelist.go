@@ -95,7 +95,7 @@ func relist(path string, opt Options) (err error) {
 	return nil
 }
 
-// follow has a state whose pages are on disk, and its list, follow the last one of a data file.
+// follow makes state the next one after last in a data file that nobody has open. Its pages and its list must be on disk.
 func follow(f *os.File, last, state boltMeta) error {
 	head, at, err := last.next(f, state)
 	if err != nil {

@@ -1,6 +1,7 @@
 # make            what there is to make
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 RACED       = ./storage/... ./raftfsm/... ./node/... ./resp/... ./core/... ./api/... ./pipeline/... ./crowd/...
+LONG        = $(shell find . -name '*_test.go' | xargs awk -F '[^A-Za-z0-9_]' '/^func Test/ { test = $$2 } /long\.Test/ { print test }' | paste -s -d '|' -)
 export CGO_ENABLED ?= 0
 
 help: ## this list
@@ -18,6 +19,9 @@ demo: ## three nodes, a demo shop and two agents on this machine
 test: ## everything that the README's test command runs
 	go test ./...
 
+long: ## the tests that it leaves out because they take seconds each (testdata/long)
+	go test -run '^($(LONG))$$' ./...
+
 check: ## gofmt, vet, module checksums, staticcheck; that the fault battery fits the sources
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo "run gofmt -w on the files above"; exit 1; }
 	go vet ./...
@@ -26,10 +30,10 @@ check: ## gofmt, vet, module checksums, staticcheck; that the fault battery fits
 	go -C testdata/chaos test -count=1 .
 
 race: ## the packages with goroutines of their own, under the race detector
-	CGO_ENABLED=1 go test -race -timeout 20m $(RACED)
+	CGO_ENABLED=1 go test -race -run . -timeout 20m $(RACED)
 
 shaken: ## all tests, TIMES=1, on a machine that stands still now and then: finds those that fail only sometimes
-	go test -exec $(CURDIR)/testdata/shake.sh -count=$(or $(TIMES),1) -timeout 2h ./...
+	go test -exec $(CURDIR)/testdata/shake.sh -run . -count=$(or $(TIMES),1) -timeout 2h ./...
 
 web: ## bundle the widget and the console anew into web/dist
 	go run ./web/build
@@ -103,5 +107,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded slow-disks tight strangers large-keys mixed failover
+.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded slow-disks tight strangers large-keys mixed failover
 .DEFAULT_GOAL := help

@@ -11,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // keeper is the model of a site whose admin changes his mind about how long
@@ -23,6 +24,7 @@ type keeper struct {
 // TestNothingIsKeptTooLongNorRemovedTooEarly whatever visitors, agents and
 // admins do in whatever order.
 func TestNothingIsKeptTooLongNorRemovedTooEarly(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		k := &keeper{newModel(t), map[string]int64{"visitors_days": 30}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/transport"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // message is a kind of raft's requests.
@@ -165,6 +166,7 @@ func TestARestoreThatLosesTheLeadershipIsDoneOnceMore(t *testing.T) {
 }
 
 func TestMembersWithARestoreThatTheGroupHasNotTakenGetTheGroupsState(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		size    int

@@ -15,6 +15,7 @@ import (
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // diskOfSize is a disk that has nothing on it but a folder.
@@ -52,6 +53,7 @@ func removedButOpen(dir string) (bytes uint64) {
 // A small disk fills up, and most is deleted: writes are taken again, as many as
 // before, again and again, and the node need not be started anew for that.
 func TestASmallDiskTakesAsMuchAgain(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const total = 64 << 20
 	g := form(t, 1, func(o *Options) {

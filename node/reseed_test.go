@@ -18,6 +18,7 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // A member that serves is given the leader's state, an older one than its own,
@@ -103,6 +104,7 @@ func TestAMemberThatWritesCheckpointsIsReseeded(t *testing.T) {
 
 // In a group of two no write is taken without that member.
 func TestAMemberIsReseededWhileMoreIsWrittenThanItsMemoryHolds(t *testing.T) {
+	long.Test(t)
 	for _, members := range []int{2, 3} {
 		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
 			t.Parallel()

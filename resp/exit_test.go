@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // crowdedStore has every long read wait in line, until the test takes from seat.
@@ -122,6 +123,7 @@ func (c *testClient) offerApart(srv *Server, command string, times int) {
 // Together they ask for several times what clients may use, and for a while the network takes
 // nothing. Nobody is ended, and short replies go on.
 func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const clients, each = 6, 2 * moreThanSocketsHold
 	get := frame("GET", "k")

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // handGate is a gate that looks only when the test says so.
@@ -72,6 +74,7 @@ func (c *testClient) offer(s string) {
 // Together they send several times what clients may use, while the store takes nothing. Nobody is ended or
 // refused, and short commands go on.
 func TestACrowdOfLongCommandsTakesTurns(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const clients, size = 32, 1 << 20
 	mset := []string{"MSET"}

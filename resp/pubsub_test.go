@@ -10,6 +10,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Programs on three nodes hear each other, each publisher in its order.
@@ -116,6 +118,7 @@ func TestSubscriberThatStaysBehindIsDropped(t *testing.T) {
 
 // Subscriptions that came and went leave nothing behind, however they went.
 func TestSubscriptionsLeaveNothing(t *testing.T) {
+	long.Test(t)
 	srv := startServer(t, Config{}, newFakeStore())
 	admin := dial(t, srv.Addr())
 	c := dial(t, srv.Addr())

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 func newTrackers(n int) []*tracker {
@@ -55,6 +57,7 @@ func TestTrackedKeysAreAMapOfMaps(t *testing.T) {
 // The table is bounded by what it counts. So that must be what it takes, also where many
 // connections read the same long names.
 func TestTrackedKeysTakeWhatTheyCount(t *testing.T) {
+	long.Test(t)
 	for _, tc := range []struct{ keys, length, clients int }{{100_000, 16, 1}, {50_000, 16, 2}, {5000, 16, 50}, {500, 8000, 50}} {
 		var table trackedKeys
 		before := heapInUse()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // sameAsWalked compares what a Reader that counts says with what it walks, and
@@ -166,6 +168,7 @@ func TestCountsAreWhatAWalkFinds(t *testing.T) {
 
 // Counting goes on beside writers and other readers. Run it with -race.
 func TestCountingBesideWriters(t *testing.T) {
+	long.Test(t)
 	db := tempDB(t, Options{})
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -206,6 +209,7 @@ func TestCountingBesideWriters(t *testing.T) {
 // A range of many pieces grows and shrinks all over: what is known of it stays right,
 // from its first row to its last.
 func TestCountsOfALongRange(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	db := tempDB(t, Options{})
 	rnd := rand.New(rand.NewPCG(1, 2))

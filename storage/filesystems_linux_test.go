@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/disktest"
+	"github.com/parlorchat/parlor/testdata/long"
 	"golang.org/x/sys/unix"
 )
 
@@ -31,6 +32,7 @@ func freeOn(t *testing.T, dir string) int64 {
 }
 
 func TestOnEachFileSystem(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
 		t.Run(kind, func(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // waste makes objects and rooms of rows, and leaves them.
@@ -179,6 +181,7 @@ func TestWhatIsDeletedAlreadyIsNotFiled(t *testing.T) {
 // goroutine that removes garbage nor by checkpoints alone, when they follow
 // each other.
 func TestFileIsBoundedByData(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, rest := range map[string]bool{"with time in between": true, "without": false} {
 		t.Run(name, func(t *testing.T) {
@@ -210,6 +213,7 @@ func TestFileIsBoundedByData(t *testing.T) {
 // A compaction that meets garbage takes none of it for rows, whatever of it was
 // copied before it was removed.
 func TestGarbageBesideACompaction(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 7))

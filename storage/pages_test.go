@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // The number of rows in a page is in no sum. Whatever has become of it, that is noticed.
@@ -39,6 +41,7 @@ func TestAPageThatSpeaksOfOtherRowsThanItHas(t *testing.T) {
 // A disk turns bits over, of a stopped node or of one that sends its table. Whatever they
 // were, who reads the file comes to an end, and either says so or has missed nothing.
 func TestAnyBitOfATableMayTurnOver(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	db := source(t, "g")
 	rows := dbContents(t, db)

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // usedTable gives the rows and the data file of a table with several levels of branches, whose
@@ -66,6 +68,7 @@ func TestATableIsCheckedAsItLiesOnTheDisk(t *testing.T) {
 
 // A disk may write a page to the wrong place, or not at all. All its sums are right then.
 func TestAPageOutOfPlaceIsFoundHoweverTheFileIsSwept(t *testing.T) {
+	long.Test(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("free pages of a stream are not zeros here, and would be taken for pages in use")
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/node/server"
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/web"
 	"github.com/parlorchat/parlor/web/webtest"
 )
@@ -265,6 +266,7 @@ func writeInvitation(admin *webtest.Tab, shop string) {
 // TestInvitationsInTwoTabs: what a rule says of one page comes up there, not in
 // another tab of the visitor's; what an agent says comes up in both.
 func TestInvitationsInTwoTabs(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a browser")
@@ -290,6 +292,7 @@ func TestInvitationsInTwoTabs(t *testing.T) {
 // TestAnInvitationWaitsOverPages: a delay that was not over on one page goes on
 // on the next, and when it is over the page shows the invitation.
 func TestAnInvitationWaitsOverPages(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a browser")

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // TestACrowdDoesNotBringANodeDown: a node may have 200 files and connections open,
@@ -23,6 +25,7 @@ import (
 // there is no room hear so, the other nodes reach this one, and when the crowd
 // has gone all is as before.
 func TestACrowdDoesNotBringANodeDown(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := layOutGroup(t, 3, demoSite())
 	crowded := g.members[0]

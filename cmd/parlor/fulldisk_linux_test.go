@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/parlorchat/parlor/node"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // smallDisk is a file system of its own for a node.
@@ -23,6 +24,7 @@ const smallDisk = "size=96m,mode=0700"
 // byte and the node ends; as soon as there is room it comes back, and nothing
 // was lost.
 func TestTheDiskOfANodeFillsUp(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := layOutGroup(t, 3, demoSite())
 	small := g.members[2]
@@ -243,6 +245,7 @@ func (f *fullDisk) nodeComesBack() {
 
 // Another program makes files until no more can be made. The node refuses writes, and stays.
 func TestTheDiskOfANodeRunsOutOfInodes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := layOutGroup(t, 1, nil)
 	m := g.members[0]

@@ -13,6 +13,8 @@ import (
 
 	"github.com/fasthttp/websocket"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Two of three nodes die while there is work in the queues. At the third, workers who want to
@@ -96,6 +98,7 @@ func TestWorkersWithoutAMajority(t *testing.T) {
 // who waits there for an answer is told to go elsewhere, and may come back when they are there again.
 // A worker and a subscriber are told as well.
 func TestNobodyIsLeftWaitingAtANodeThatIsAlone(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGroup(t, 3, demoSite())
 	left, others := g.members[0], g.members[1:]

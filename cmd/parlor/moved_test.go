@@ -15,12 +15,14 @@ import (
 
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // TestThreeMachinesMoveToAnotherNetwork: all were switched off, and none has
 // the address that the others know. Each is told its own, and where one of them
 // is.
 func TestThreeMachinesMoveToAnotherNetwork(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGroup(t, 3, nil)
 	client := redis.NewClient(&redis.Options{Addr: g.members[1].resp})

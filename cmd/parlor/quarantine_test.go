@@ -15,12 +15,14 @@ import (
 
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/server"
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/redis/go-redis/v9"
 )
 
 // A node is in quarantine, and the operator restarts it first. It turns everybody away, and after
 // the reseed it knows what has happened meanwhile, users of the Redis port included.
 func TestANodeIsRestartedInQuarantine(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGroup(t, 3, demoSite())
 	alice, ann, _ := g.inConversation(t)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/net/nettest"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 func newGroup(t *testing.T) *Group {
@@ -168,6 +170,7 @@ func withAndWithoutRings(t *testing.T, test func(*testing.T, *Group, connector))
 // is read, and the end of it is noticed; descriptors that are used again
 // confuse nobody.
 func TestNothingThatComesIsMissed(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	withAndWithoutRings(t, func(t *testing.T, g *Group, connect connector) {
 		var clients sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // variety has a key of each type, small and large.
@@ -88,6 +89,7 @@ func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
 
 // Whatever row is lost, has another value, or stands under another key as well.
 func TestVerifyMissesNoRow(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := variety(t)
 	s.Rows.Collect() // nobody cares about garbage

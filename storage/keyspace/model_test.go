@@ -13,6 +13,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // value is what a key holds, said as plainly as can be.
@@ -389,6 +390,7 @@ func TestAnySequenceAgreesWithTheModel(t *testing.T) {
 
 // Two nodes that collect garbage at different times run the same commands.
 func TestGarbageDoesNotMatterToTheHash(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // What a few members or a LIMIT decide does not read all that there is.
@@ -54,6 +55,7 @@ func TestReadsWhatDecides(t *testing.T) {
 
 // What sets of all sizes give together is what maps say.
 func TestCombiningSetsOfAllSizes(t *testing.T) {
+	long.Test(t)
 	o := newOurs()
 	r := rand.New(rand.NewPCG(5, 6))
 	sizes := []int{0, 1, 30, 70, 300, 1500}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 // What commands compute with fractions has the same bits on every processor:
 // nodes of a group need not be alike.
 func TestFractionsAreTheSameEverywhere(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	templates := []string{
 		"INCRBYFLOAT $K $F", "INCRBYFLOAT $K $D", "SET $K $F", "HINCRBYFLOAT $H $M $F", "HINCRBYFLOAT $H $M $D", "ZADD $Z $F $M", "ZADD $Z INCR $F $M", "ZINCRBY $Z $F $M", "ZINCRBY $Z $D $M",

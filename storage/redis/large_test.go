@@ -15,6 +15,7 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // large is keys of n elements each, on the table of a node: half of them in the
@@ -171,6 +172,7 @@ func (l *large) cases() []largeCase {
 // PARLOR_LARGE=1000000 go test -run LargeKeys -timeout 60m -v, PARLOR_LARGE_ONLY names commands. Without it the keys are small,
 // and only the answers count.
 func TestLargeKeys(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n := 1500 // more than make a run of rows
 	if s := os.Getenv("PARLOR_LARGE"); s != "" {
@@ -207,6 +209,7 @@ func TestLargeKeys(t *testing.T) {
 
 // A key may be larger than memory, so no write takes much before it has counted it. This test has the process to itself.
 func TestWritesCountWhatTheyTake(t *testing.T) {
+	long.Test(t)
 	const budget = 16 << 10
 	const steps = 300 << 10 // bytes that the steps of walks take besides; less than a slice of all elements
 	l := newLarge(t, 15_000)
@@ -289,6 +292,7 @@ func TestReadsInTheLogDoNotCopyWhatTheyPass(t *testing.T) {
 
 // Short elements take far more memory than their bytes say.
 func TestMillionsAreNotGatheredForAReply(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	l := newLarge(t, 1<<21+1)
 	l.do(append([]string{"SADD", "k"}, numbers("", l.n)...)...)
@@ -309,6 +313,7 @@ func TestMillionsAreNotGatheredForAReply(t *testing.T) {
 }
 
 func TestWhatIsToldOfAStreamHasABound(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const pending, name = 17_000, 8000 // each counts twice, with its consumer
 	l := newLarge(t, pending)

@@ -149,6 +149,7 @@ type batcher struct {
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
 	entries  stopwatch     // until they have landed
+	bytes    atomic.Uint64 // of these
 }
 
 // run makes entries until ctx ends or raft refuses one. On return nothing of
@@ -174,6 +175,7 @@ func (b *batcher) run(ctx context.Context) error {
 		b.underWay.Add(int64(items))
 		started, before := time.Now(), b.rows.Written()
 		b.entries.begin(1)
+		b.bytes.Add(uint64(len(entry)))
 		b.pad(len(entry))
 		future := b.raft.ApplyLog(raft.Log{Data: entry}, 0)
 		var copied chan struct{}

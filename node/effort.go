@@ -12,8 +12,11 @@ type effort struct {
 }
 
 // each is the time for one of them since before. If none was begun it is all of the time.
-func (e effort) each(before effort) time.Duration {
-	return (e.Time - before.Time) / time.Duration(max(e.Count-before.Count, 1))
+func (e effort) each(before effort) time.Duration { return e.eachOf(e.Count, before) }
+
+// eachOf is the same for things that were parts of so many at most.
+func (e effort) eachOf(most uint64, before effort) time.Duration {
+	return (e.Time - before.Time) / time.Duration(max(min(e.Count-before.Count, most), 1))
 }
 
 // stopwatch adds an effort up. Any goroutine may use it.

@@ -133,7 +133,9 @@ func (g *group) options(dir string) Options {
 // newcomer is the options of a member that is yet to be made.
 func (g *group) newcomer(dir string) Options {
 	o := g.options(dir)
-	o.Cluster = freeAddress(g.t)
+	if o.Listen == "" { // or tune has chosen both
+		o.Cluster = freeAddress(g.t)
+	}
 	return o
 }
 

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,7 +18,7 @@ import (
 // he compares what entries take him with what they would take the others, who store and carry out the same ones. If a
 // majority without him would be much faster, he hands over.
 
-// callDistances asks a member for the round trips from there to the other voters, by their ids.
+// callDistances asks a member for the round trips from there to the other voters, by their ids, with so many bytes on the way out.
 const callDistances = "distances"
 
 const (
@@ -24,6 +26,8 @@ const (
 	slowPace = 10 * time.Millisecond
 	// outpacedBy is how many times as fast another one must seem. He would have more to do as the leader.
 	outpacedBy = 4
+	// probeBytes is how many are sent at most to see what a line takes for an entry.
+	probeBytes = 256 << 10
 
 	// It may be the office that makes a member slow, where clients go to whoever leads. So he bears with it twice as
 	// long each time, up to mostPatience times Timing.Outpaced, until he has not handed over for patienceKept.
@@ -35,25 +39,38 @@ const (
 type look struct {
 	at       time.Time
 	entries  effort // from when he hands them to raft until he has carried them out
+	bytes    uint64 // of these
+	size     uint64 // of one of those that were begun last, on average; paceKeeper.add sets it
 	applied  uint64
 	majority int                     // of all voters
 	others   map[string]*memberState // that answer and are not in quarantine
 	drained  map[string]bool
 	sending  bool // his table to a member: the next leader would begin again, and be slowed down in turn
 	// distances asks one of them; nil if he does not answer.
-	distances func(id string) map[string]time.Duration
+	distances func(id string, bytes uint64) map[string]time.Duration
 }
 
 // paces are how long the others have taken since the look before to store an entry and to carry it out. Who is
 // behind is left out: he may have had little to do for that very reason.
 func (l *look) paces(before *look) map[string]time.Duration {
 	paces := map[string]time.Duration{}
+	entries := l.entries.Count - before.entries.Count // they count more: the empty ones that go with a large one, and their appends
 	for id, now := range l.others {
 		if then := before.others[id]; then != nil && then.Boot == now.Boot && now.Appends.Count > 0 && now.Applied+applyAhead >= l.applied {
-			paces[id] = now.Appends.each(then.Appends) + now.Entries.each(then.Entries)
+			paces[id] = now.Appends.eachOf(entries, then.Appends) + now.Entries.eachOf(entries, then.Entries)
 		}
 	}
 	return paces
+}
+
+// ways are how long it would take a member to send such an entry to each of the others, and to hear from them. Large
+// ones take their time on a thin line, whoever leads.
+func (l *look) ways(id string) map[string]time.Duration {
+	ways := l.distances(id, min(l.size, probeBytes))
+	for other := range ways {
+		ways[other] = ways[other] * time.Duration(max(l.size, probeBytes)) / probeBytes
+	}
+	return ways
 }
 
 // fastest gives the member who would lead best, and what an entry would take then; "" if that is more than most.
@@ -64,9 +81,9 @@ func (l *look) fastest(before *look, most time.Duration) (string, time.Duration)
 			continue
 		}
 		stored := []time.Duration{paces[id]} // when he would know that a member has an entry
-		for other, roundTrip := range l.distances(id) {
+		for other, way := range l.ways(id) {
 			if p, ok := paces[other]; ok {
-				stored = append(stored, max(roundTrip+p, paces[id]))
+				stored = append(stored, max(way+p, paces[id]))
 			}
 		}
 		if slices.Sort(stored); len(stored) >= l.majority && stored[l.majority-1] <= most {
@@ -108,6 +125,10 @@ func (k *paceKeeper) add(l *look) successor {
 	if k.last = l; before == nil || l.entries == before.entries {
 		return successor{}
 	}
+	l.size = before.size // one may be under way for many looks
+	if begun := l.entries.Count - before.entries.Count; begun > 0 {
+		l.size = (l.bytes - before.bytes) / begun
+	}
 	s, passed := successor{own: l.entries.each(before.entries)}, l.at.Sub(before.at)
 	if s.own >= slowPace && !l.sending {
 		s.id, s.there = l.fastest(before, s.own/outpacedBy)
@@ -127,9 +148,9 @@ func (k *paceKeeper) add(l *look) successor {
 func (n *Node) lookAtSelf(ctx context.Context) *look {
 	voters, _ := n.voters()
 	return &look{
-		at: time.Now(), entries: n.batcher.entries.soFar(), applied: n.Applied(), majority: voters/2 + 1,
+		at: time.Now(), entries: n.batcher.entries.soFar(), bytes: n.batcher.bytes.Load(), applied: n.Applied(), majority: voters/2 + 1,
 		others: map[string]*memberState{}, drained: map[string]bool{},
-		distances: func(id string) map[string]time.Duration { return n.distancesOf(ctx, id) },
+		distances: func(id string, bytes uint64) map[string]time.Duration { return n.distancesOf(ctx, id, bytes) },
 	}
 }
 
@@ -161,23 +182,27 @@ func (n *Node) giveWayIfOutpaced(ctx context.Context, l *look, peers map[string]
 	}
 }
 
-func (n *Node) distancesOf(ctx context.Context, id string) (roundTrips map[string]time.Duration) {
+func (n *Node) distancesOf(ctx context.Context, id string, bytes uint64) (roundTrips map[string]time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
-	if n.calls.call(ctx, id, callDistances, nil, &roundTrips) != nil {
+	if n.calls.call(ctx, id, callDistances, bytes, &roundTrips) != nil {
 		return nil
 	}
 	return roundTrips
 }
 
 // answerDistances leaves out who asks, and who does not answer.
-func (n *Node) answerDistances(ctx context.Context, peer string, _ []byte) (any, error) {
-	roundTrips, _ := n.tryVoters(ctx, peer)
+func (n *Node) answerDistances(ctx context.Context, peer string, body []byte) (any, error) {
+	var bytes uint64 // an older program says null
+	if err := json.Unmarshal(body, &bytes); err != nil {
+		return nil, err
+	}
+	roundTrips, _ := n.tryVoters(ctx, peer, strings.Repeat(" ", int(min(bytes, probeBytes))))
 	return roundTrips, nil
 }
 
-// tryVoters calls the other voters but one, and tells how long each has taken, and who has not answered.
-func (n *Node) tryVoters(ctx context.Context, but string) (roundTrips map[string]time.Duration, unreached []string) {
+// tryVoters calls the other voters but one, with a load that they ignore, and tells how long each has taken, and who has not answered.
+func (n *Node) tryVoters(ctx context.Context, but, load string) (roundTrips map[string]time.Duration, unreached []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -190,7 +215,7 @@ func (n *Node) tryVoters(ctx context.Context, but string) (roundTrips map[string
 		}
 		asking.Go(func() {
 			asked := time.Now()
-			err := n.calls.call(ctx, id, callTime, nil, new(toldTime))
+			err := n.calls.call(ctx, id, callTime, load, new(toldTime))
 			took := time.Since(asked)
 			mu.Lock()
 			defer mu.Unlock()

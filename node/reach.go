@@ -24,7 +24,7 @@ func (n *Node) watchingReach(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		_, unreached := n.tryVoters(ctx, "")
+		_, unreached := n.tryVoters(ctx, "", "")
 		n.unreached.Store(int64(len(unreached)))
 		n.rememberNames()
 	}

@@ -70,6 +70,6 @@ func (n *Node) reachEachOther(ctx context.Context, members []*Member) int {
 }
 
 func (n *Node) answerUnreached(ctx context.Context, peer string, _ []byte) (any, error) {
-	_, unreached := n.tryVoters(ctx, peer)
+	_, unreached := n.tryVoters(ctx, peer, "")
 	return unreached, nil
 }

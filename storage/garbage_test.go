@@ -78,11 +78,16 @@ func (w *waste) check(t *testing.T) {
 	}
 }
 
-// wait waits until no garbage is left.
+// wait waits until no garbage is left, for as long as any goes.
 func (w *waste) wait(t *testing.T) {
 	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
+	w.db.hasty.Add(1) // no breaks
+	defer w.db.hasty.Add(-1)
+	var deadline time.Time
+	for gone := uint64(0); ; {
+		if now := w.db.garbage.Load(); now > gone || deadline.IsZero() {
+			gone, deadline = now, time.Now().Add(30*time.Second)
+		}
 		w.db.disk.Lock()
 		collecting := w.db.collecting
 		w.db.disk.Unlock()

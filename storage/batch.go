@@ -98,14 +98,19 @@ func (b *Batch) Look(from, to []byte, fn func(key, value []byte) bool) {
 
 // Set implements Writer. It panics if the key is empty or a limit is
 // exceeded: callers check what comes from clients.
-func (b *Batch) Set(key, value []byte) {
+func (b *Batch) Set(key, value []byte) { b.put(validRow(key, value), false) }
+
+// Insert implements Writer. It panics as Set does.
+func (b *Batch) Insert(key, value []byte) { b.put(validRow(key, value), true) }
+
+func validRow(key, value []byte) row {
 	if len(key) == 0 || len(key) > MaxKey || len(value) > MaxValue {
 		panic("storage: row outside of its limits")
 	}
 	if value == nil {
 		value = noBytes
 	}
-	b.put(row{key: key, value: value})
+	return row{key, value}
 }
 
 // Delete implements Writer.
@@ -113,7 +118,7 @@ func (b *Batch) Delete(key []byte) {
 	if len(key) == 0 || len(key) > MaxKey {
 		panic("storage: key outside of its limits")
 	}
-	b.put(row{key: key})
+	b.put(row{key: key}, false)
 }
 
 // Change implements Writer.
@@ -142,17 +147,17 @@ func (b *Batch) Change(rows []Row) {
 // was undone or not. It is the same on every node.
 func (b *Batch) Given() int64 { return b.given }
 
-func (b *Batch) put(r row) {
+func (b *Batch) put(r row, inserted bool) {
 	b.given += int64(len(r.key) + len(r.value))
 	if r.value != nil {
 		b.db.gaps.cut(r.key)
 	}
 	var former []byte
 	var replaced bool
-	if r.value == nil && b.db.active.betterForgotten(r.key) && !b.mayBeBelow(r.key) {
-		former, replaced = b.db.active.forget(r.key)
+	if r.value == nil && b.db.active.alone(r.key) {
+		former, replaced = b.db.active.remove(r.key, true)
 	} else {
-		former, replaced = b.db.active.set(r)
+		former, replaced = b.db.active.put(r, inserted)
 	}
 	u := undo{key: r.key, former: former, replaced: replaced}
 	if b.db.counts.concern[r.key[0]] && b.db.counts.concerns(r.key) {
@@ -161,24 +166,6 @@ func (b *Batch) put(r row) {
 		u.rows = int8(by)
 	}
 	b.undo = append(b.undo, u)
-}
-
-// mayBeBelow says whether a tombstone may have something to hide below the active overlay. That of
-// a row that has come and gone since the last checkpoint has not. It does not wait for the disk.
-func (b *Batch) mayBeBelow(key []byte) bool {
-	if b.db.frozen != nil {
-		if value, ok := b.db.frozen.get(key); ok {
-			return value != nil
-		}
-	}
-	if value, ok := b.db.recent.get(key); ok {
-		return value != nil
-	}
-	if b.Cold() {
-		return true
-	}
-	value, done := b.db.base.rows.Get(key, patience{none: true})
-	return value != nil || !done
 }
 
 // Room implements Reader.
@@ -221,7 +208,6 @@ func (b *Batch) RollbackTo(m Mark) {
 			o.set(row{key, c.former})
 		} else {
 			o.forget(key)
-			o.pinned += rowOverhead // index and shelf have grown for it
 		}
 	}
 	clear(b.undo[m.rows:])

@@ -225,7 +225,7 @@ func TestOverlayBytes(t *testing.T) {
 	b.RollbackTo(mark)
 	b.Retain(300)
 	b.Commit(State{Index: 1})
-	want := int64(3 + 1000 + 2*rowOverhead + 300) // of the other row there is only the room
+	want := int64(3 + 1000 + 5 + 2*rowOverhead + 300) // of the other row there are only the key and the room
 	if n := db.OverlayBytes(); n != want {
 		t.Errorf("%d bytes, want %d", n, want)
 	}

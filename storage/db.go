@@ -213,7 +213,8 @@ type DB struct {
 	installing   atomic.Int32 // … to install a snapshot
 
 	settled    chan struct{}  // closed while base is of a whole checkpoint; guarded by mu
-	work       sync.WaitGroup // goroutines of the table's own
+	work       sync.WaitGroup // goroutines of the table's own that end with their task
+	keeping    sync.WaitGroup // keepOrder, which ends with the table
 	compaction atomic.Bool    // one is under way
 	writing    atomic.Bool    // a checkpoint is being written
 	pace       pace           // of it
@@ -347,9 +348,7 @@ func (db *DB) open() error {
 	}
 	db.file = f
 	db.start(b, j)
-	if db.opt.InOrder != "" {
-		db.work.Go(db.keepOrder)
-	}
+	db.keeping.Go(db.keepOrder)
 	return nil
 }
 
@@ -434,6 +433,7 @@ func (db *DB) Close() error {
 	db.closing = true
 	db.disk.Unlock()
 	db.work.Wait()
+	db.keeping.Wait()
 	db.disk.Lock()
 	defer db.disk.Unlock()
 	var err error

@@ -49,9 +49,6 @@ func fillQueue(tb testing.TB, db *DB, n int) {
 // What is taken from either end of a queue, by whoever looks there, is passed
 // once and then known, and a row that is put there is found.
 func TestAQueueRemembersWhereItBegins(t *testing.T) {
-	if systemPager() == nil {
-		t.Skip("no table is cold here, so rows that came since the checkpoint go without a tombstone")
-	}
 	const rows = 1000
 	db := tempDB(t, Options{})
 	fillQueue(t, db, rows)
@@ -255,28 +252,6 @@ func TestAGapThatWasCutIsStillKnown(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// A score changes all the time while its ranks are read: its former rows must not
-// pile up in the readers' way. One that is in the data file is hidden all the same.
-func TestRowsThatComeAndGoLeaveNothing(t *testing.T) {
-	db := tempDB(t, Options{})
-	score := func(i int) []byte { return fmt.Appendf(nil, "q%06d", i) }
-	entry(db, func(b *Batch) { b.Set(score(0), []byte("v")) })
-	checkpoint(t, db)
-	entry(db, func(b *Batch) { b.Set(score(0), []byte("w")) })
-	for i := range 1000 {
-		entry(db, func(b *Batch) {
-			if got := firstRow(b); got != string(score(i)) {
-				t.Errorf("the first row is %s, want %s", got, score(i))
-			}
-			b.Delete(score(i))
-			b.Set(score(i+1), []byte("v"))
-		})
-	}
-	if n := db.Stats().OverlayRows; n != 2 {
-		t.Errorf("%d rows are in memory, want the last one and the tombstone of the first", n)
 	}
 }
 

@@ -30,7 +30,7 @@ type indexed struct {
 	change   uint64 // see shelf.put
 	valueLen uint32
 	keyLen   uint16
-	again    bool // it has had earlier changes
+	alone    bool // no row with its key is visible in the layers below
 	short    [33]byte
 }
 
@@ -151,7 +151,6 @@ func (x *index) set(r row) (at *indexed, former []byte, replaced bool) {
 		at = x.row(p.table[slot])
 		former = at.bytes()
 		at.fill(r)
-		at.again = true
 		return at, former, true
 	}
 	p.fill(slot, hash, x.place(r))

@@ -341,6 +341,9 @@ func (c *cursor) at(key, value []byte) {
 func (c *cursor) atRow() {
 	r := c.rows.row
 	c.key, c.value, c.ok = r.key, r.value, true
+	if r.is(void) {
+		c.value = nil
+	}
 }
 
 func (c *cursor) atRun() {

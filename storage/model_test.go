@@ -231,7 +231,11 @@ func (m *machine) Batch(t *rapid.T) {
 		switch k := m.keyOf.Draw(t, "key"); rapid.IntRange(0, 12).Draw(t, "what") {
 		case 0, 1, 2, 3, 4:
 			v := m.valueOf.Draw(t, "value")
-			b.Set([]byte(k), []byte(v))
+			if _, had := rows[k]; had || rapid.IntRange(0, 3).Draw(t, "without knowing") == 3 {
+				b.Set([]byte(k), []byte(v))
+			} else {
+				b.Insert([]byte(k), []byte(v))
+			}
 			rows[k] = v
 		case 5, 6, 7:
 			b.Delete([]byte(k))

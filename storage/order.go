@@ -1,6 +1,9 @@
 package storage
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Rows are brought into order by who needs it, see shelf. Those who must not take
 // long leave it to others: readers in a hurry to who reads a Snapshot, and writers,
@@ -28,8 +31,8 @@ const (
 	orderRest = 20 * time.Millisecond
 )
 
-// keepOrder brings shelves that writers walk over in order, beside everything else,
-// until the table is closed.
+// keepOrder brings neglected shelves in order, beside everything else, until the table
+// is closed.
 func (db *DB) keepOrder() {
 	stood := map[byte]uint64{} // by shelf: the number of its last change at the last look
 	for waiting := false; ; {
@@ -42,7 +45,10 @@ func (db *DB) keepOrder() {
 		}
 		began := time.Now()
 		waiting = false
-		for _, kind := range []byte(db.opt.InOrder) {
+		db.mu.RLock()
+		kinds := db.neglected(nil)
+		db.mu.RUnlock()
+		for _, kind := range kinds {
 			s, last, n, many := db.unordered(kind)
 			if n <= fewRecent {
 				continue
@@ -70,7 +76,7 @@ func (db *DB) unordered(kind byte) (s *shelf, last uint64, n int, many bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n = s.recent.n
-	return s, s.first + uint64(n), n, n > max(leftUnordered, s.placed.size()/leftUnorderedPart)
+	return s, s.first + uint64(n), n, s.piled() || n > max(leftUnordered, s.placed.size()/leftUnorderedPart)
 }
 
 // orderFrozen brings in order what writers walk over of a frozen overlay. Who writes
@@ -97,15 +103,29 @@ func (db *DB) orderBeside(s *shelf) {
 	db.copied = nil // or who shares it would do the same again
 }
 
+// neglected appends the shelves of the active overlay that have more than few changes in no
+// order, and on which these pile up or writers walk. The caller holds mu.
+func (db *DB) neglected(kinds []byte) []byte {
+	for kind, s := range &db.active.shelves {
+		if s == nil {
+			continue
+		}
+		s.mu.Lock()
+		if s.recent.n > fewRecent && (s.piled() || strings.IndexByte(db.opt.InOrder, byte(kind)) >= 0) {
+			kinds = append(kinds, byte(kind))
+		}
+		s.mu.Unlock()
+	}
+	return kinds
+}
+
 // tellDisorder is called with mu held.
 func (db *DB) tellDisorder() {
-	for _, kind := range []byte(db.opt.InOrder) {
-		if s := db.active.shelves[kind]; s != nil && s.recent.n > fewRecent {
-			select {
-			case db.disorder <- struct{}{}:
-			default:
-			}
-			return
+	var few [16]byte
+	if len(db.neglected(few[:0])) > 0 {
+		select {
+		case db.disorder <- struct{}{}:
+		default:
 		}
 	}
 }

@@ -137,6 +137,35 @@ func TestOrderIsKeptForWriters(t *testing.T) {
 		b.Set(fmt.Appendf(nil, "k%07d", i*7919%(40*fewRecent)), []byte("v"))
 	}
 	b.Commit(State{Index: versions + 1})
+	awaitOrder(t, db)
+}
+
+// Clients write the same keys all the time, and members compare their rows now and then: each time the copy keeps
+// the changes that there are. Writers who cleared that pile away would be six times slower meanwhile.
+func TestAPileOfChangesIsClearedBesideWriters(t *testing.T) {
+	t.Parallel()
+	db := tempDB(t, Options{})
+	setAll(db, 1)
+	s, err := db.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	setAll(db, 2)
+	awaitOrder(t, db)
+	entry(db, func(b *Batch) {
+		if n := db.active.shelves['k'].placed.tree.Len(); n > 0 {
+			t.Errorf("%d rows were brought in order one by one", n)
+		}
+		if err := wholeAndInOrder(b); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// awaitOrder waits until few rows of setAll's kind are in no order.
+func awaitOrder(t *testing.T, db *DB) {
+	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		_, _, n, _ := db.unordered('k')
 		if n <= fewRecent {

@@ -19,13 +19,14 @@ func newOrdered() ordered {
 	return ordered{tree: btree.NewBTreeGOptions(lessRow, btree.Options{NoLocks: true})}
 }
 
-// forgotten is the value of a row of a tree that hides one of the list and is none
-// itself.
-var forgotten = []byte("forgotten")
+// Values of a row of a tree that takes one of the list away, until that is made anew. A cursor
+// passes over what is forgotten, so that the layers below show. Where these have nothing, the row
+// is void, and a cursor gives it as a tombstone: there may be many, and only so do they become a gap.
+var forgotten, void = []byte("forgotten"), []byte("void")
 
-func isForgotten(r *row) bool {
-	return len(r.value) == len(forgotten) && &r.value[0] == &forgotten[0]
-}
+func (r *row) is(mark []byte) bool { return len(r.value) == len(mark) && &r.value[0] == &mark[0] }
+
+func (r *row) takesAway() bool { return r.is(forgotten) || r.is(void) }
 
 // copy must not run beside a change.
 func (o *ordered) copy() ordered { return ordered{tree: o.tree.Copy(), list: o.list} }
@@ -35,7 +36,7 @@ func (o *ordered) size() int { return o.tree.Len() + o.list.n }
 
 func (o *ordered) get(key []byte) (r row, ok bool) {
 	if r, ok := o.tree.Get(row{key: key}); ok {
-		return r, !isForgotten(&r)
+		return r, !r.takesAway()
 	}
 	if i := o.list.find(key); i < o.list.n && bytes.Equal(o.list.at(i).key, key) {
 		return *o.list.at(i), true
@@ -48,7 +49,7 @@ func (o *ordered) each(fn func(r row) bool) {
 	var c orderedCursor
 	c.init(o)
 	defer c.release()
-	for ok := c.first(); ok && fn(*c.row); ok = c.next() {
+	for ok := c.first(); ok && (c.row.is(void) || fn(*c.row)); ok = c.next() {
 	}
 }
 
@@ -59,6 +60,8 @@ func (o *ordered) place(c *change, hint *btree.PathHint) {
 		o.tree.SetHint(c.row, hint)
 	case !o.list.has(c.key):
 		o.tree.DeleteHint(c.row, hint)
+	case c.alone:
+		o.tree.SetHint(row{key: c.key, value: void}, hint)
 	default:
 		o.tree.SetHint(row{key: c.key, value: forgotten}, hint)
 	}
@@ -194,7 +197,7 @@ func (c *orderedCursor) settle(direction int) (ok bool) {
 				c.used |= usedList
 			}
 		}
-		if c.row != &c.top || !isForgotten(&c.top) {
+		if c.row != &c.top || !c.top.is(forgotten) {
 			return c.row != nil
 		}
 		c.step(direction)
@@ -236,14 +239,14 @@ func (o *ordered) with(changes *changes, order []ticket) ordered {
 				break
 			}
 			if before < 0 {
-				put(r, isForgotten(&r))
+				put(r, r.takesAway())
 			}
 		}
 		put(c.row, c.forget)
 	}
 	for ; inTree; inTree = tree.Next() {
 		r := tree.Item()
-		put(r, isForgotten(&r))
+		put(r, r.takesAway())
 	}
 	for ; at < o.list.n; at++ {
 		made.list.add(*o.list.at(at))

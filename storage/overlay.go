@@ -52,13 +52,7 @@ const roomAhead = 1 << 16
 
 // next gives an empty overlay for what comes after o, probably much the same.
 func (o *overlay) next() *overlay {
-	n := &overlay{index: newIndex(min(o.rows, roomAhead)), manyRows: o.manyRows}
-	for i, s := range o.shelves {
-		if s != nil {
-			n.shelves[i] = s.next()
-		}
-	}
-	return n
+	return &overlay{index: newIndex(min(o.rows, roomAhead)), manyRows: o.manyRows}
 }
 
 // copy gives an overlay that does not see later changes of o. It takes
@@ -108,7 +102,10 @@ func (o *overlay) above(key []byte) (value []byte, ok bool) {
 
 // set puts a row or a tombstone and gives the value that it replaced, unless
 // that is in a run.
-func (o *overlay) set(r row) (former []byte, replaced bool) {
+func (o *overlay) set(r row) (former []byte, replaced bool) { return o.put(r, false) }
+
+// put is set; inserted says that the table has no such row.
+func (o *overlay) put(r row, inserted bool) (former []byte, replaced bool) {
 	var none indexed
 	at := &none
 	if o.index != nil {
@@ -121,15 +118,27 @@ func (o *overlay) set(r row) (former []byte, replaced bool) {
 	if replaced {
 		o.bytes -= row{r.key, former}.size()
 	} else {
-		if s.rows++; !o.inRun(r.key) {
-			o.rows++
-		}
+		at.alone = inserted
+		o.count(s, r.key, 1)
 	}
 	last := at.change
 	if at.change = s.put(change{row: r}, last); replaced && at.change != last {
 		o.outlive(row{r.key, former})
 	}
 	return former, replaced
+}
+
+// count is told of a row that comes to a shelf (1) or leaves it (-1). Index and shelf do not shrink:
+// the place of one that has left stays in the account until another one takes it.
+func (o *overlay) count(s *shelf, key []byte, by int) {
+	if s.rows += by; s.rows > s.peak {
+		s.peak = s.rows
+	} else {
+		o.pinned -= int64(by) * rowOverhead
+	}
+	if !o.inRun(key) {
+		o.rows += by
+	}
 }
 
 // outlive accounts for what was replaced or forgotten but may still be on its shelf: in order, or among the changes
@@ -147,24 +156,26 @@ func (o *overlay) append(r row) {
 	s := o.shelf(r.key)
 	s.placed.list.add(r)
 	s.rows++
+	s.peak++
 	o.rows++
 	o.bytes += int64(len(r.key)+len(r.value)) + runRowOverhead
 }
 
-// betterForgotten says whether a row that is deleted should leave no tombstone, if that has
-// nothing to hide: it was set once, and somebody has read in order since, and will again.
-// Of a row in a list something would stay all the same (forgotten), which no gap leads past.
-func (o *overlay) betterForgotten(key []byte) bool {
+// alone says whether a row is here and known to be in no layer below: it needs no tombstone.
+func (o *overlay) alone(key []byte) bool {
 	if o.index == nil {
 		return false
 	}
 	at := o.index.at(key)
-	return at != nil && at.value != nil && !at.again && o.shelf(key).inTree(at.change) && !o.inRun(key)
+	return at != nil && at.alone
 }
 
 // forget removes a row as if it had never been set, and gives its value. One of a run
 // comes to light again.
-func (o *overlay) forget(key []byte) (former []byte, ok bool) {
+func (o *overlay) forget(key []byte) (former []byte, ok bool) { return o.remove(key, false) }
+
+// remove is forget; alone says that no layer below has the row, or will while this overlay lasts.
+func (o *overlay) remove(key []byte, alone bool) (former []byte, ok bool) {
 	if former, ok = o.above(key); !ok {
 		return nil, false
 	}
@@ -172,16 +183,13 @@ func (o *overlay) forget(key []byte) (former []byte, ok bool) {
 	if o.index != nil {
 		last = o.index.forget(key)
 	}
-	s, left := o.shelf(key), row{key: key}
-	if s.put(change{row: left, forget: true}, last) != last {
-		left.value = former
+	s := o.shelf(key)
+	if s.put(change{row: row{key: key}, forget: true, alone: alone}, last) != last {
+		o.outlive(row{key, former})
 	}
-	o.outlive(left)
-	s.rows--
+	o.pinned += int64(len(key)) // that change keeps it
+	o.count(s, key, -1)
 	o.bytes -= row{key, former}.size()
-	if !o.inRun(key) {
-		o.rows--
-	}
 	return former, true
 }
 

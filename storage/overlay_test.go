@@ -33,6 +33,10 @@ func TestValuesThatAreGoneAreFreedOrCounted(t *testing.T) {
 		}},
 		{name: "replaced", freed: true, do: func(b *Batch, _, value []byte) { b.Set([]byte("the same"), value) }},
 		{name: "replaced beside long reads", copy: true, do: func(b *Batch, _, value []byte) { b.Set([]byte("the same"), value) }},
+		{name: "inserted and deleted", freed: true, do: func(b *Batch, key, value []byte) {
+			b.Insert(key, value)
+			b.Delete(bytes.Clone(key))
+		}},
 		{name: "undone in order", do: func(b *Batch, key, value []byte) {
 			key[0] = key[len(key)-1] // a shelf that nobody reads again
 			b.Set(key, value)

@@ -100,7 +100,7 @@ func (o *overlay) dropRun(key []byte) {
 func (b *Batch) SetRun(rows []Row) {
 	if len(rows) < b.db.opt.leastRun {
 		for _, r := range rows {
-			b.Set(r.Key, r.Value)
+			b.Insert(r.Key, r.Value)
 		}
 		return
 	}

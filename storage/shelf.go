@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"unsafe"
 
 	"github.com/tidwall/btree"
@@ -16,10 +15,10 @@ import (
 //
 // Writes are noted as they come, one for each row, and are brought in order, all at
 // once and sorted, when somebody reads in order: done for each row alone that
-// would be most of the cost of a write. On a shelf that is often read in order
-// they are not left to become many, so that no reader has much to do: writers
-// move the oldest over, a few at a time, so that none of them has much to do
-// either.
+// would be most of the cost of a write. A row has several where a copy holds the
+// former ones, and one stays of a row that is gone. When these pile up, the shelf is
+// brought in order beside the writers (order.go). Only if that does not keep up do
+// they move the oldest over themselves, a few at a time.
 //
 // Several may read at the same time, while nobody writes. The first of them
 // that reads in order fills in what is missing; from then until the next write
@@ -29,41 +28,24 @@ type shelf struct {
 	placed   ordered            // the rows in order
 	recent   changes            // what was written after them
 	first    uint64             // number of the oldest of them; the first of all has number 1
-	listed   uint64             // changes with a lower number may be in the list of placed
 	rows     int                // in order and in recent
+	peak     int                // the most that they have been
 	searches int                // see find
 	byKey    map[string]*change // see find: the last change of each row in recent; nil: it was not made
 	draining bool               // writers bring changes in order
 	flooded  bool               // see flood
-	idle     int                // times that they began to since somebody read in order
-	// asked counts reads in order. Copies share it: who reads in a copy soon
-	// reads in the next one.
-	asked    *atomic.Int32
-	sawAsks  int32 // asked when they began last
-	manyRows int   // see fill
+	manyRows int                // see fill
 }
 
 // change is a row put into a shelf or, with forget, taken out.
 type change struct {
 	row
 	forget bool
+	alone  bool // what is taken out is in no layer below
 }
 
 func newShelf(manyRows int) *shelf {
-	return &shelf{
-		placed:   newOrdered(),
-		asked:    new(atomic.Int32),
-		first:    1,
-		manyRows: manyRows,
-	}
-}
-
-// next gives an empty shelf for rows of the same kind, which are expected to be
-// read as these were.
-func (s *shelf) next() *shelf {
-	n := newShelf(s.manyRows)
-	n.asked.Store(min(s.asked.Load(), 2*oftenAsked) / 2)
-	return n
+	return &shelf{placed: newOrdered(), first: 1, manyRows: manyRows}
 }
 
 // copy gives a shelf that does not see later writes to s, in constant time.
@@ -71,7 +53,7 @@ func (s *shelf) next() *shelf {
 func (s *shelf) copy() *shelf {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &shelf{placed: s.placed.copy(), recent: s.recent.copy(), first: s.first, rows: s.rows, asked: s.asked, manyRows: s.manyRows}
+	return &shelf{placed: s.placed.copy(), recent: s.recent.copy(), first: s.first, rows: s.rows, peak: s.peak, manyRows: s.manyRows}
 }
 
 // takeOver takes rows in order with the n changes that were the oldest when first was
@@ -84,7 +66,6 @@ func (s *shelf) takeOver(o ordered, first uint64, n int) {
 		s.placed = o
 		s.recent.cut(n)
 		s.first += uint64(n)
-		s.listed = s.first
 	}
 }
 
@@ -93,9 +74,9 @@ const (
 	fewRecent = 4096
 	// drainStep is how many of them a writer moves, once they are too many.
 	drainStep = 32
-	// oftenAsked is after how many reads in order a shelf counts as one that
-	// is often read so. One walk over the whole table does not make it that.
-	oftenAsked = 8
+	// Changes are a pile when they are pileFrom times as many as the shelf has had rows, and
+	// too many at drainFrom times.
+	pileFrom, drainFrom = 2, 3
 )
 
 // put notes a change and gives its number. last is the number of the change of
@@ -112,16 +93,13 @@ func (s *shelf) put(c change, last uint64) (number uint64) {
 	case n < fewRecent, s.flooded:
 		s.draining = false
 	case !s.draining:
-		s.draining = n >= 2*s.rows || s.inDemand(n)
+		s.draining = n >= drainFrom*s.peak
 	}
 	if s.draining {
 		s.fill(drainStep)
 	}
 	return number
 }
-
-// inTree says whether the change with this number was brought in order, and is in no list.
-func (s *shelf) inTree(number uint64) bool { return s.listed <= number && number < s.first }
 
 // flood is for a writer of thousands of changes at a time. They are brought in order
 // all together when he is done, which takes a fraction of what it does a few at a time.
@@ -133,23 +111,8 @@ func (s *shelf) flood() (done func()) {
 	}
 }
 
-// inDemand says whether so many writes are too many to be left to the next who
-// reads in order. While nobody does, twice as many are left each time.
-func (s *shelf) inDemand(n int) bool {
-	asks := s.asked.Load()
-	if asks < oftenAsked {
-		return false
-	}
-	if asks != s.sawAsks {
-		s.idle = 0
-	}
-	if n < s.placed.size()/8<<min(s.idle, 8) {
-		return false
-	}
-	s.idle++
-	s.sawAsks = asks
-	return true
-}
+// piled says whether most changes are of no use any more.
+func (s *shelf) piled() bool { return s.recent.n >= pileFrom*s.peak }
 
 // ready says whether sorted has little to do.
 func (s *shelf) ready() bool {
@@ -166,7 +129,6 @@ func (s *shelf) sorted() *ordered {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fill(s.recent.n)
-	s.asked.Add(1)
 	return &s.placed
 }
 
@@ -233,7 +195,7 @@ func (s *shelf) fill(n int) {
 	}
 	order := recent.inOrder()
 	if n >= s.manyRows && n >= s.placed.size()/manyRowsPart {
-		s.placed, s.listed = s.placed.with(&recent, order), s.first
+		s.placed = s.placed.with(&recent, order)
 		return
 	}
 	var hint btree.PathHint

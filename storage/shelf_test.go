@@ -97,7 +97,11 @@ func TestShelfForgetsFormerWrites(t *testing.T) {
 			most = fewRecent
 		}
 		for n := range 100_000 {
+			former := o.shelf([]byte("k")).recent.n
 			o.set(row{fmt.Append(nil, "k", n%100), fmt.Append(nil, n)})
+			if moved := former - o.shelves['k'].recent.n; moved > drainStep {
+				t.Fatalf("one write moved %d others", moved)
+			}
 			if copies && n%50 == 0 {
 				o.copy()
 			}
@@ -105,39 +109,6 @@ func TestShelfForgetsFormerWrites(t *testing.T) {
 				t.Fatalf("%d writes of 100 rows are kept", have)
 			}
 		}
-	}
-}
-
-// A shelf that was often read in order is brought up to date before the next
-// reader, a little with each write, but not again and again where none comes.
-func TestShelfWaitsForReaders(t *testing.T) {
-	o, n := newOverlay(), 0
-	write := func(rows int) (fills int) {
-		for range rows {
-			s := o.shelf([]byte("k"))
-			former, draining := s.recent.n, s.draining
-			o.set(row{fmt.Appendf(nil, "k%d", n), noBytes})
-			if s.draining && !draining {
-				fills++
-			}
-			if s.recent.n < former-drainStep {
-				t.Fatalf("one write moved %d others", former-s.recent.n)
-			}
-			n++
-		}
-		return fills
-	}
-	if write(2*fewRecent) != 0 {
-		t.Error("sorted before anybody has read")
-	}
-	for range oftenAsked {
-		o.shelves['k'].sorted()
-	}
-	if fills := write(fewRecent + 1); fills != 1 {
-		t.Errorf("sorted %d times after reads, want once", fills)
-	}
-	if fills := write(40 * fewRecent); fills > 8 {
-		t.Errorf("sorted %d times while nobody read", fills)
 	}
 }
 

@@ -97,6 +97,10 @@ type Counter interface {
 type Writer interface {
 	Reader
 	Set(key, value []byte)
+	// Insert is Set of a row that is not there. If it is deleted before the next
+	// checkpoint, the data file never hears of it. The table does not check: a row
+	// that was there after all may come back then.
+	Insert(key, value []byte)
 	Delete(key []byte)
 	// Change is Set for each of the rows, in turn, and Delete for those whose value
 	// is nil. Many of one kind take less time so.

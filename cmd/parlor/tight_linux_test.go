@@ -169,6 +169,14 @@ func tightLoads() []tightLoad {
 			c.send("RPUSH", "source", mb, mb)
 			c.flush(t, 1)
 		}},
+		{name: "keys of 3 KB that come and go among short ones", clients: 50, pipeline: 48, command: func(client, i int) []string {
+			passing := fmt.Sprint(client, i/3, mb[:3<<10])
+			return [][]string{{"SET", fmt.Sprint(client, i%3000), "v", "EX", "60"}, {"SET", passing, "v", "EX", "60"}, {"DEL", passing}}[i%3]
+		}},
+		{name: "members that are copied and taken", clients: 50, pipeline: 16, before: elements("ZADD", 1), command: func(client, i int) []string {
+			to := fmt.Sprint("to", client)
+			return [][]string{{"ZRANGESTORE", to, "source", "0", "249"}, {"ZPOPMIN", to, "90"}, {"ZPOPMIN", to, "90"}, {"ZPOPMIN", to, "90"}}[i%4]
+		}},
 		{name: "values of 1 KB beside a slow follower", clients: 50, pipeline: 16, command: set(200_000, mb[:1<<10]), follower: slow},
 		{name: "values of 15 MB beside a follower that is away", clients: 1, pipeline: 1, command: set(10, huge), follower: away},
 		{name: "values of 15 MB from a crowd", clients: 200, pipeline: 1, command: set(10, huge)},

@@ -163,9 +163,14 @@ func (t *Tx) descendRows(from, to []byte, fn func(key, value []byte) bool) {
 	t.rows.Descend(from, to, t.budget.walk(fn))
 }
 
-func (t *Tx) setRow(key, value []byte) {
+// setRow must be told that the table had the row unless it is certain that it has not: see storage.Writer.Insert.
+func (t *Tx) setRow(key, value []byte, had bool) {
 	t.spend(rowCost + int64(len(key)+len(value)))
-	t.w.Set(key, value)
+	if had {
+		t.w.Set(key, value)
+	} else {
+		t.w.Insert(key, value)
+	}
 }
 
 func (t *Tx) deleteRow(key []byte) {

@@ -194,6 +194,7 @@ type countingRows struct {
 
 func (c *countingRows) Get(key []byte) ([]byte, bool) { c.reads++; return c.Rows.Get(key) }
 func (c *countingRows) Set(key, value []byte)         { c.writes++; c.Rows.Set(key, value) }
+func (c *countingRows) Insert(key, value []byte)      { c.writes++; c.Rows.Insert(key, value) }
 func (c *countingRows) Delete(key []byte)             { c.writes++; c.Rows.Delete(key) }
 func (c *countingRows) Ascend(from, to []byte, fn func(k, v []byte) bool) {
 	c.Rows.Ascend(from, to, func(k, v []byte) bool { c.reads++; return fn(k, v) })

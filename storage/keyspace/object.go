@@ -272,12 +272,12 @@ func (t *Tx) store(o *object) {
 		*t.hash, r.Hash = t.hash.Sub(h), r.Hash.Sub(h)
 	}
 	if id := o.rowsID(); o.stored == nil || id != o.storedID {
-		t.setRow(scanRow(o.row, o.head), o.owned())
+		t.setRow(scanRow(o.row, o.head), o.owned(), o.stored != nil)
 	}
 	t.indexTimes(o, &r)
 	h := storage.RowHash(o.row, value)
 	*t.hash, r.Hash = t.hash.Add(h), r.Hash.Add(h)
-	t.setRow(key, value)
+	t.setRow(key, value, o.stored != nil)
 	t.w.SetRoom(o.slot, r)
 	o.stored = value
 	o.noteIndexes()
@@ -298,7 +298,7 @@ func (t *Tx) indexTimes(o *object, r *storage.Room) {
 			t.deleteRow(timeRow(rowExpiry, o.storedGone, o.row, o.head))
 		}
 		if gone != 0 {
-			t.setRow(timeRow(rowExpiry, gone, o.row, o.head), o.goneBy())
+			t.setRow(timeRow(rowExpiry, gone, o.row, o.head), o.goneBy(), o.storedGone == gone)
 		}
 		if o.storedGone == 0 {
 			t.timed++
@@ -309,7 +309,7 @@ func (t *Tx) indexTimes(o *object, r *storage.Room) {
 			t.deleteRow(timeRow(rowWake, o.storedWake, o.row, o.head))
 		}
 		if wake != 0 {
-			t.setRow(timeRow(rowWake, wake, o.row, o.head), nil)
+			t.setRow(timeRow(rowWake, wake, o.row, o.head), nil, false)
 		}
 	}
 }
@@ -376,7 +376,7 @@ func (t *Tx) discard(o *object) {
 	if !o.apart {
 		return
 	}
-	t.setRow(appendID(nil, rowGarbage, o.id), rowsOf(o.typ))
+	t.setRow(appendID(nil, rowGarbage, o.id), rowsOf(o.typ), false)
 }
 
 // rowsOf gives the first bytes of the rows that an object of a type has of its
@@ -403,7 +403,7 @@ func (t *Tx) putRow(o *object, key, old []byte, had bool, value []byte) {
 	if o.sumUp(key, old, had, value) {
 		var one rowCopies
 		r := one.of(key, value)
-		t.setRow(r.Key, r.Value)
+		t.setRow(r.Key, r.Value, had)
 	}
 }
 

@@ -145,7 +145,7 @@ func (t *Tx) Flush() {
 		return
 	}
 	*t.hash = t.hash.Sub(r.Hash)
-	t.setRow(appendNumber([]byte{rowLeftRoom}, number(t.rows, slot)), []byte{rowScan, rowMeta, rowExpiry, rowWake})
+	t.setRow(appendNumber([]byte{rowLeftRoom}, number(t.rows, slot)), []byte{rowScan, rowMeta, rowExpiry, rowWake}, false)
 	t.placeRoom(slot, storage.Room{Number: t.freeNumber() + 1})
 	t.forgetObjects()
 }

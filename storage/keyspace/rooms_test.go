@@ -46,8 +46,9 @@ type counted struct {
 	writes int
 }
 
-func (c *counted) Set(k, v []byte) { c.writes++; c.Rows.Set(k, v) }
-func (c *counted) Delete(k []byte) { c.writes++; c.Rows.Delete(k) }
+func (c *counted) Set(k, v []byte)    { c.writes++; c.Rows.Set(k, v) }
+func (c *counted) Insert(k, v []byte) { c.writes++; c.Rows.Insert(k, v) }
+func (c *counted) Delete(k []byte)    { c.writes++; c.Rows.Delete(k) }
 
 var _ storage.Writer = (*counted)(nil)
 

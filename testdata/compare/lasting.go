@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -37,6 +38,12 @@ func allLasting() []lasting {
 		}},
 		{"`SET` of a new key, `DEL` of an old one", func(client, n int) [][]string {
 			return [][]string{{"SET", fresh(client, n), value}, {"DEL", fresh(client, n-2000)}}
+		}},
+		{"`SET` of 200 000 keys, each time for five seconds", func(int, int) [][]string {
+			return [][]string{{"SET", fresh(0, rand.IntN(200_000)), value, "EX", "5"}}
+		}},
+		{"`ZADD` of new scores for 200 000 members", func(int, int) [][]string {
+			return [][]string{{"ZADD", "board", strconv.Itoa(rand.IntN(1e9)), fresh(0, rand.IntN(200_000))}}
 		}},
 		{"`SADD` of 100 members, `DEL`", func(client, n int) [][]string {
 			add := []string{"SADD", fresh(client, 0)}

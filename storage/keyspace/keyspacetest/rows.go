@@ -3,6 +3,8 @@
 package keyspacetest
 
 import (
+	"fmt"
+
 	"github.com/tidwall/btree"
 
 	"github.com/parlorchat/parlor/storage"
@@ -38,6 +40,14 @@ func (r *Rows) Set(key, value []byte) {
 	r.undo = append(r.undo, change{string(key), old, had})
 }
 
+// Insert sets a row. It panics if there is one, which a table would not notice.
+func (r *Rows) Insert(key, value []byte) {
+	if _, had := r.Get(key); had {
+		panic(fmt.Sprintf("keyspacetest: row %q is inserted, and is there already", key))
+	}
+	r.Set(key, value)
+}
+
 // Change sets rows, and removes those without a value.
 func (r *Rows) Change(rows []storage.Row) {
 	for _, w := range rows {
@@ -49,10 +59,10 @@ func (r *Rows) Change(rows []storage.Row) {
 	}
 }
 
-// SetRun sets rows.
+// SetRun inserts rows.
 func (r *Rows) SetRun(rows []storage.Row) {
 	for _, w := range rows {
-		r.Set(w.Key, w.Value)
+		r.Insert(w.Key, w.Value)
 	}
 }
 

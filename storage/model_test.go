@@ -629,6 +629,7 @@ func TestTableIsASortedMap(tb *testing.T) {
 			"freeze": m.Freeze, "write": m.WriteCheckpoint, "give up": m.GiveUpCheckpoint,
 			"compact": m.Compact, "compact on": m.Compact, "crash": m.Crash,
 			"restart": m.Restart, "send": m.Send, "install": m.Install, "long read": m.LongRead,
+			"make holes": m.GiveBack, "fail to compact": m.FailToCompact,
 			"": m.Check,
 		})
 		m.endLongReads(t)

@@ -14,24 +14,28 @@ import (
 // A node's memory is mostly rows that wait for a checkpoint, and much garbage
 // comes with each of them. Looking for it whenever as much has come together
 // as is in use, as Go does by itself, is a tenth of the work of a busy node. So
-// a node lets more of it come together, as long as that is not much memory.
+// a node lets more of it come together, as long as that is not much memory, and
+// only while it comes fast: a collection every few seconds is not worth sparing.
 const (
-	gcSlack   = 384 << 20 // bytes of garbage that may come together
-	gcMost    = 300       // … and at most so many percent of what is in use
-	gcModest  = 32 << 20  // bytes in use below which memory is not spent
-	gcUsual   = 100       // percent, what Go does by itself
-	gcEvery   = time.Second
-	gcMetric  = "/gc/heap/live:bytes"
-	gcSetting = "GOGC" // whoever sets it decides himself
+	gcSlack     = 384 << 20 // bytes of garbage that may come together
+	gcMost      = 300       // … and at most so many percent of what is in use
+	gcApart     = 2         // … and no more than is made in so many times gcEvery
+	gcFade      = 64        // a pace that has ended is forgotten by one part in so many, each gcEvery
+	gcModest    = 32 << 20  // bytes in use below which memory is not spent
+	gcUsual     = 100       // percent, what Go does by itself
+	gcEvery     = time.Second
+	gcLive      = "/gc/heap/live:bytes"
+	gcAllocated = "/gc/heap/allocs:bytes"
+	gcSetting   = "GOGC" // whoever sets it decides himself
 )
 
 // gcPercent is how much garbage may come together beside so many bytes in use,
-// in percent of them.
-func gcPercent(live uint64) int {
+// in percent of them, if pace bytes are allocated each gcEvery.
+func gcPercent(live, pace uint64) int {
 	if live < gcModest {
 		return gcUsual
 	}
-	return int(min(max(gcSlack*100/live, gcUsual), gcMost))
+	return int(min(max(min(gcSlack, gcApart*pace)*100/live, gcUsual), gcMost))
 }
 
 // limitGC has garbage collected sooner when the process comes near three quarters of what it
@@ -61,19 +65,22 @@ func paceGC(ctx context.Context) {
 	}
 	every := time.NewTicker(gcEvery)
 	defer every.Stop()
-	sample := []metrics.Sample{{Name: gcMetric}}
+	sample := []metrics.Sample{{Name: gcLive}, {Name: gcAllocated}}
+	if metrics.Read(sample); sample[0].Value.Kind() != metrics.KindUint64 || sample[1].Value.Kind() != metrics.KindUint64 {
+		return
+	}
+	var pace uint64
 	for now := gcUsual; ; {
 		select {
 		case <-every.C:
 		case <-ctx.Done():
 			return
 		}
+		before := sample[1].Value.Uint64()
 		metrics.Read(sample)
-		if sample[0].Value.Kind() != metrics.KindUint64 {
-			return
-		}
+		pace = max(sample[1].Value.Uint64()-before, pace-pace/gcFade)
 		// Each change stops the process for a moment.
-		if p := gcPercent(sample[0].Value.Uint64()); p < now*9/10 || p > now*11/10 {
+		if p := gcPercent(sample[0].Value.Uint64(), pace); p < now*9/10 || p > now*11/10 {
 			debug.SetGCPercent(p)
 			now = p
 		}

@@ -10,7 +10,7 @@ import (
 
 func TestGarbageNeverTakesMuchMemory(t *testing.T) {
 	for live := uint64(1 << 20); live < 64<<30; live = live*5/4 + 1 {
-		p := gcPercent(live)
+		p := gcPercent(live, 4<<30)
 		garbage := live * uint64(p) / 100
 		if p < gcUsual || p > gcMost || garbage > max(gcSlack, live) {
 			t.Errorf("%d bytes in use: %d percent", live, p)
@@ -21,10 +21,21 @@ func TestGarbageNeverTakesMuchMemory(t *testing.T) {
 	}
 }
 
+func TestOnlyGarbageThatComesFastGetsMoreMemory(t *testing.T) {
+	const live = 128 << 20
+	for pace, want := range map[uint64]int{0: gcUsual, 50 << 20: gcUsual, 128 << 20: 200, 1 << 30: gcMost} {
+		if got := gcPercent(live, pace); got != want {
+			t.Errorf("at %d MB a second: %d percent, want %d", pace>>20, got, want)
+		}
+	}
+}
+
 func TestTheMemoryInUseIsKnown(t *testing.T) {
-	sample := []metrics.Sample{{Name: gcMetric}}
-	if metrics.Read(sample); sample[0].Value.Kind() != metrics.KindUint64 {
-		t.Errorf("this Go does not tell %s", gcMetric)
+	for _, name := range []string{gcLive, gcAllocated} {
+		sample := []metrics.Sample{{Name: name}}
+		if metrics.Read(sample); sample[0].Value.Kind() != metrics.KindUint64 {
+			t.Errorf("this Go does not tell %s", name)
+		}
 	}
 }
 

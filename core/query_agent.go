@@ -59,11 +59,6 @@ func ListAgents(tx *keyspace.Tx, site string, f AgentFilter, cursor string, limi
 	return agents, "", nil
 }
 
-// AgentChats gives the ids of an agent's ongoing chats.
-func AgentChats(tx *keyspace.Tx, agent string) ([]string, error) {
-	return members(tx, keyAgentChats(agent))
-}
-
 // AgentMessages reads the messages that an agent got from others, above
 // after, oldest first.
 func AgentMessages(tx *keyspace.Tx, agent string, after int64, limit int) ([]AgentMessage, error) {

@@ -50,12 +50,6 @@ type Handler interface {
 	Handle(ctx context.Context, e *core.Event) error
 }
 
-// HandlerFunc is a function as a Handler.
-type HandlerFunc func(ctx context.Context, e *core.Event) error
-
-// Handle calls f.
-func (f HandlerFunc) Handle(ctx context.Context, e *core.Event) error { return f(ctx, e) }
-
 type retryAfterError struct {
 	error
 	pause time.Duration

@@ -37,14 +37,8 @@ func TestAMemberThatIsSentTheTableCountsForNoMajority(t *testing.T) {
 	t.Cleanup(release)
 	g.converge()
 	f := g.follower()
-	had, dir := g.members[f].Applied(), g.members[f].opt.Dir
 	others := g.others(g.members[f])
-	g.kill(f)
-	for _, m := range others {
-		s := &sending{group: g, leader: m}
-		g.wait("the log to be cut", func() bool { return s.writeOn() > had+10 })
-	}
-	g.restart(f, dir)
+	g.restart(f, g.leaveBehind(f))
 
 	var s Status
 	g.wait("the others to tell of the table", func() bool {

@@ -46,7 +46,7 @@ func sendATable(t *testing.T, tune func(*Options)) *sending {
 		}
 	})
 	s.leader = s.members[0]
-	s.writeOn()
+	s.cutLog(s.leader)
 	s.newcomer = s.join()
 	t.Cleanup(s.arrive) // before members are stopped
 	select {
@@ -57,27 +57,18 @@ func sendATable(t *testing.T, tune func(*Options)) *sending {
 	return s
 }
 
-// writeOn writes more than is kept of the log as a rule, and a checkpoint. It says where the log begins then.
-func (s *sending) writeOn() uint64 {
-	s.fill(s.leader, 3*int(s.leader.trailingLogs()))
-	s.leader.checkpoint()
-	first, err := s.leader.logs.FirstIndex()
-	must(s.t, err)
-	return first
-}
-
 func TestAMemberWhoseTableTakesLongToArriveNeedsNoOtherOne(t *testing.T) {
 	t.Parallel()
 	s := sendATable(t, nil)
-	s.writeOn()
-	s.writeOn()
+	s.cutLog(s.leader)
+	s.cutLog(s.leader)
 	s.arrive()
 	s.converge()
 	if tables := s.newcomer.db.Stats().Epoch; tables != 1 {
 		t.Errorf("it was sent %d tables", tables)
 	}
 	caughtUp := s.newcomer.Applied()
-	s.wait("what was kept for it to go", func() bool { return s.writeOn() > caughtUp })
+	s.wait("what was kept for it to go", func() bool { return s.cutLog(s.leader) > caughtUp })
 }
 
 func TestAMemberWhoseTableTakesLongAfterARestoreNeedsNoOtherOne(t *testing.T) {
@@ -108,7 +99,7 @@ func TestNoLogIsKeptForAMemberWhenTheDiskGetsShort(t *testing.T) {
 	t.Parallel()
 	s := sendATable(t, nil)
 	s.disks.set(s.leader, 2*roomMost+2*logBytes)
-	if first := s.writeOn(); first <= s.table {
+	if first := s.cutLog(s.leader); first <= s.table {
 		t.Errorf("the log begins at %d", first)
 	}
 	if alarms := s.leader.Alarms(); len(alarms) > 0 {
@@ -124,7 +115,7 @@ func TestNoLogIsKeptForAMemberThatIsBehindByMoreThanTheTable(t *testing.T) {
 	for range 32 {
 		s.do(s.leader, "SET", "k", strings.Repeat("v", 128<<10))
 	}
-	if first := s.writeOn(); first <= s.table {
+	if first := s.cutLog(s.leader); first <= s.table {
 		t.Errorf("the log begins at %d", first)
 	}
 	s.arrive()
@@ -135,9 +126,5 @@ func TestNoLogIsKeptForAMemberThatIsAway(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, shortLog)
 	g.converge()
-	f := g.follower()
-	had := g.members[f].Applied()
-	g.kill(f)
-	s := &sending{group: g, leader: g.members[g.leader()]}
-	g.wait("the log to be cut", func() bool { return s.writeOn() > had+10 })
+	g.leaveBehind(g.follower()) // which waits for just that
 }

@@ -27,6 +27,30 @@ func (g *group) fill(m *Node, n int) {
 	}
 }
 
+// leaveBehind kills a member of a group with a shortLog, and has the others write until none of
+// them has the entries that it lacks. One checkpoint may not do: a leader keeps those
+// until it has noticed that the member is away.
+func (g *group) leaveBehind(i int) (dir string) {
+	g.t.Helper()
+	dir, others := g.members[i].opt.Dir, g.others(g.members[i])
+	g.kill(i)
+	had := g.members[g.leader()].raft.LastIndex() // at most
+	for _, m := range others {
+		g.wait("the log to be cut", func() bool { return g.cutLog(m) > had+1 })
+	}
+	return dir
+}
+
+// cutLog writes more than a member keeps of the log as a rule, and a checkpoint. It says where the log begins then.
+func (g *group) cutLog(m *Node) uint64 {
+	g.t.Helper()
+	g.fill(m, 3*int(m.trailingLogs()))
+	m.checkpoint()
+	first, err := m.logs.FirstIndex()
+	must(g.t, err)
+	return first
+}
+
 // again kills a member and starts it again.
 func (g *group) again(i int) {
 	g.t.Helper()
@@ -61,25 +85,22 @@ func TestAMemberThatWasAwayTooLongIsSentASnapshot(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, shortLog)
 	f := g.follower()
-	dir := g.members[f].opt.Dir
 	g.do(g.members[f], "INCR", "filled")
-	g.kill(f)
-	others := []*Node{g.members[(f+1)%3], g.members[(f+2)%3]}
-	g.fill(others[0], 30)
-	for _, m := range others {
-		m.checkpoint()
-	}
-	g.fill(others[1], 10) // and some log above it
+	dir := g.leaveBehind(f)
+	other := g.members[(f+1)%3]
+	g.fill(other, 10) // and some log above the checkpoint
+	filled := get(t, other, "filled")
 	for i := range g.members {
 		if i != f {
 			g.again(i)
 		}
 	}
 
-	g.restart(f, dir)
+	g.members[f] = g.open(dir, "")
 	heard := make(chan []string, 1000)
 	cancel := g.members[f].Watch(func(touched []string) { heard <- touched })
 	defer cancel()
+	must(t, g.members[f].Start(t.Context()))
 	waitReady(t, g.members[f])
 	g.converge()
 	if epoch := g.members[f].db.Stats().Epoch; epoch != 1 {
@@ -93,8 +114,8 @@ func TestAMemberThatWasAwayTooLongIsSentASnapshot(t *testing.T) {
 			return false
 		}
 	})
-	if got := get(t, g.members[f], "filled"); got != "41" {
-		t.Errorf("it reads %q", got)
+	if got := get(t, g.members[f], "filled"); got != filled {
+		t.Errorf("it reads %q, not %q", got, filled)
 	}
 	g.do(g.members[f], "INCR", "filled")
 	g.converge()
@@ -106,16 +127,15 @@ func TestAMemberWithoutRoomForASnapshotSaysSo(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, shortLog)
 	f := g.follower()
-	dir, id := g.members[f].opt.Dir, g.members[f].NodeID()
-	g.kill(f)
+	id := g.members[f].NodeID()
+	dir := g.leaveBehind(f)
 	asked := g.members[(f+1)%3]
 	for i := range 100 {
 		g.do(asked, "SET", fmt.Sprint("key", i), strings.Repeat("x", 64<<10))
 	}
-	g.fill(asked, 30)
 	for i, m := range g.members {
 		if i != f {
-			m.checkpoint()
+			g.cutLog(m)
 			g.again(i)
 		}
 	}

@@ -46,7 +46,7 @@ func BenchmarkApply(b *testing.B) {
 func benchLogs(n, size int, boot, first uint64, cmd func(int) command.Args) []*raft.Log {
 	var logs []*raft.Log
 	for i := 0; i < n; i += size {
-		e := Entry{LeaderTime: 1795410000000, Seed: uint64(i)}
+		e := Entry{LeaderTime: 1795410000000 + int64(i)/100, Seed: uint64(i)}
 		for j := i; j < min(i+size, n); j++ {
 			e.Items = append(e.Items, Item{Boot: boot, Seq: uint64(j), DoneBelow: uint64(i), Request: command.Request{Commands: []command.Args{cmd(j)}}})
 		}
@@ -75,7 +75,6 @@ func benchFSM(b *testing.B, table *command.Table, rows int) *FSM {
 		if err != nil {
 			b.Fatal(err)
 		}
-		defer db.Hurry()() // nobody writes for whom it would rest
 		if err := c.Write(storage.Meta{Index: c.State().Index, Term: 1}); err != nil {
 			b.Fatal(err)
 		}
@@ -111,5 +110,38 @@ func BenchmarkRewrite(b *testing.B) {
 	b.ResetTimer()
 	for i := range logs {
 		f.ApplyBatch(logs[i : i+1])
+	}
+}
+
+// BenchmarkQueues measures a command of those who add at one place and take at another, so that all that
+// is written has to be in order at once. Some 200 000 rows wait, in memory.
+func BenchmarkQueues(b *testing.B) {
+	const waiting = 200_000
+	for name, next := range map[string]func(i int) command.Args{
+		"MAXLEN": func(int) command.Args {
+			return command.New("XADD", fmt.Sprint("feed:", rand.IntN(waiting/100)), "MAXLEN", "100", "*", "v", "value")
+		},
+		"ZPOPMIN": func(i int) command.Args {
+			if i > waiting/2 && i%2 == 0 {
+				return command.New("ZPOPMIN", "due")
+			}
+			return command.New("ZADD", "due", fmt.Sprint(i+rand.IntN(waiting)), fmt.Sprint("job:", i))
+		},
+		"SPOP": func(i int) command.Args {
+			if i > waiting && i%2 == 0 {
+				return command.New("SPOP", "waiting")
+			}
+			return command.New("SADD", "waiting", fmt.Sprint("job:", i))
+		},
+	} {
+		b.Run(name, func(b *testing.B) {
+			const size, before = 200, 2 * waiting
+			f := benchFSM(b, command.NewTable(redis.Commands()), 0)
+			logs := benchLogs(before+b.N, size, 2, 1, next)
+			f.ApplyBatch(logs[:before/size])
+			b.ReportAllocs()
+			b.ResetTimer()
+			f.ApplyBatch(logs[before/size:])
+		})
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -20,7 +22,7 @@ import (
 // that falls behind with that gets slower, or its files grow.
 type lasting struct {
 	name string
-	// step gives the commands of a client's n-th step, each with an answer of one line.
+	// step gives the commands of a client's n-th step.
 	step func(client, n int) [][]string
 }
 
@@ -52,13 +54,58 @@ func allLasting() []lasting {
 			}
 			return [][]string{add, {"DEL", add[1]}}
 		}},
+		{"2000 feeds: `XADD … MAXLEN 100`", func(int, int) [][]string {
+			return [][]string{{"XADD", fresh(0, rand.IntN(2000)), "MAXLEN", "100", "*", "v", value}}
+		}},
+		{"2000 feeds: `LPUSH`, `LTRIM` to 100", func(int, int) [][]string {
+			feed := fresh(0, rand.IntN(2000))
+			return [][]string{{"LPUSH", feed, value}, {"LTRIM", feed, "0", "99"}}
+		}},
+		{"jobs: `LPUSH`, `LMOVE`, `LREM`", func(client, n int) [][]string {
+			waiting, taken := fresh(client, 0), fresh(client, 1)
+			return withBacklog(n, []string{"LPUSH", waiting, value + strconv.Itoa(n)},
+				[]string{"LMOVE", waiting, taken, "RIGHT", "LEFT"}, []string{"LREM", taken, "1", value + strconv.Itoa(n-backlog)})
+		}},
+		{"jobs: `XADD`, `XREADGROUP`, `XACK`, `XDEL`", func(client, n int) [][]string {
+			jobs, done := fresh(client, 0), strconv.Itoa(n-backlog+1)
+			if n == 0 {
+				return [][]string{{"XGROUP", "CREATE", jobs, "workers", "0", "MKSTREAM"}}
+			}
+			return withBacklog(n, []string{"XADD", jobs, strconv.Itoa(n), "v", value},
+				[]string{"XREADGROUP", "GROUP", "workers", "one", "COUNT", "1", "STREAMS", jobs, ">"},
+				[]string{"XACK", jobs, "workers", done}, []string{"XDEL", jobs, done})
+		}},
+		{"jobs: `ZADD`, `ZPOPMIN`", func(client, n int) [][]string {
+			return withBacklog(n, []string{"ZADD", "due", strconv.Itoa(n + rand.IntN(backlog)), fresh(client, n)}, []string{"ZPOPMIN", "due"})
+		}},
+		{"limits of 2000 users: `ZREMRANGEBYSCORE`, `ZADD`, `ZCARD`, `EXPIRE`", func(client, n int) [][]string {
+			user, now := fresh(0, rand.IntN(2000)), int(time.Now().UnixMilli())
+			return [][]string{
+				{"ZREMRANGEBYSCORE", user, "0", strconv.Itoa(now - 2000)}, {"ZADD", user, strconv.Itoa(now), fresh(client, n)},
+				{"ZCARD", user}, {"EXPIRE", user, "10"},
+			}
+		}},
 	}
 }
 
+// backlog is how many jobs of each client wait.
+const backlog = 1000
+
+// withBacklog is a client's n-th step at a queue: it adds a job, and does one once enough wait.
+func withBacklog(n int, add []string, do ...[]string) [][]string {
+	if n < backlog {
+		return [][]string{add}
+	}
+	return append([][]string{add}, do...)
+}
+
 // compareLasting prints how each load stands in its second half, on servers of its own.
-func compareLasting(binary string, duration time.Duration) error {
+func compareLasting(binary string, only *regexp.Regexp, duration time.Duration) error {
 	fmt.Printf("| steps a second | parlor | longest | `DBSIZE` | table | redis | longest | parlor is |\n|---|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range allLasting() {
+		if !only.MatchString(l.name) {
+			continue
+		}
 		err := besideRedis(binary, func(data string) error {
 			ours, theirs, err := inRounds(1, func(port int) (lasted, error) { return l.run(fmt.Sprintf("127.0.0.1:%d", port), duration) })
 			if err != nil {
@@ -136,7 +183,7 @@ func keepAsking(addr string, from, until time.Time, next func() [][]string) (lon
 	return longest, nil
 }
 
-// ask sends commands that are answered by one line each, and fails if one is an error.
+// ask sends commands, and fails if the answer to one is an error.
 func ask(conn io.Writer, answers *bufio.Reader, batch [][]string) error {
 	var out []byte
 	for _, words := range batch {
@@ -146,12 +193,33 @@ func ask(conn io.Writer, answers *bufio.Reader, batch [][]string) error {
 		return err
 	}
 	for _, words := range batch {
+		if err := skipAnswer(answers); err != nil {
+			return fmt.Errorf("%s: %w", words[0], err)
+		}
+	}
+	return nil
+}
+
+// skipAnswer reads one of RESP2.
+func skipAnswer(answers *bufio.Reader) error {
+	for left := 1; left > 0; left-- {
 		line, err := answers.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
-		if line[0] == '-' {
-			return fmt.Errorf("%s: %s", words[0], line[1:])
+		switch kind, rest := line[0], bytes.TrimSpace(line[1:]); kind {
+		case '-':
+			return errors.New(string(rest))
+		case '*', '$':
+			n, err := strconv.Atoi(string(rest))
+			if err != nil || n < 0 {
+				return fmt.Errorf("%q: there is nothing to work on", line)
+			}
+			if kind == '*' {
+				left += n
+			} else if _, err := answers.Discard(n + len("\r\n")); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

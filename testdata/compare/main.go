@@ -73,7 +73,7 @@ func main() {
 	flag.TextVar(only, "only", only, "measure rows alone whose names match this regular expression")
 	flag.Parse()
 	if *lasting {
-		end(compareLasting(*binary, time.Duration(*seconds)*time.Second))
+		end(compareLasting(*binary, only, time.Duration(*seconds)*time.Second))
 	}
 	if *secure {
 		end(compareOverTLS(*binary, *rounds, *requests))

@@ -194,7 +194,7 @@ func tightLoads() []tightLoad {
 				c.flush(t, 1)
 			}
 		}},
-		{name: "pipelines of thousands", clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
+		{name: "pipelines of thousands", leadersOwn: true, clients: 5000, pipeline: 200, before: value(5000), command: always("GET", "source")},
 		{name: "workers who wait for 60 000 lists", clients: 300, pipeline: 1, command: names("BLPOP", "5")},
 		{name: "subscribers of 60 000 channels", clients: 300, pipeline: 1, command: names("SUBSCRIBE")},
 		{name: "watchers of 60 000 keys", clients: 300, pipeline: 1, command: names("WATCH")},

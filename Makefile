@@ -102,7 +102,7 @@ mixed: ## upgrades under load, in every order, with steps back: from the commit 
 	PARLOR_MIXED=1 go test ./cmd/parlor -run 'TestMixedVersions$$' -count=1 -timeout 60m -v
 
 damage: ## every byte of a log cut off, every bit turned over, every crash twice
-	PARLOR_DAMAGE=1 go test ./raftfsm ./storage -run 'CutOff|TurnsOver|TurnOver|CrashesAtAnyPoint|IsSound' -count=1 -timeout 60m -v
+	PARLOR_DAMAGE=1 go test ./raftfsm ./storage -run 'CutOff|TurnsOver|TurnOver|CrashesAtAnyPoint|IsSound|Proofreader' -count=1 -timeout 60m -v
 
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)

@@ -29,6 +29,15 @@ func copySteps() steps { return steps{rows: 8192, bytes: 4 << 20, leaves: stepLe
 // step: whatever ends the process before leaves the table as it was. It needs
 // room on disk for the new file beside the old one.
 func Compact(dir string, opt CompactOptions) (*CompactReport, error) {
+	r, err := writeAnew(dir, func(o *offlineFile, c *rowCopy) error { return o.copyTo(c, opt.Progress) })
+	if err != nil {
+		return nil, fmt.Errorf("compacting: %w", err)
+	}
+	return r, nil
+}
+
+// writeAnew puts a file that fill has given its rows in the place of a folder's data file and journal.
+func writeAnew(dir string, fill func(*offlineFile, *rowCopy) error) (*CompactReport, error) {
 	release, err := lockFolder(dir)
 	if err != nil {
 		return nil, err
@@ -40,14 +49,14 @@ func Compact(dir string, opt CompactOptions) (*CompactReport, error) {
 	tmp := filepath.Join(dir, compactingName)
 	path := filepath.Join(dir, dataName)
 	if r.Before, err = sizeOf(path); err != nil {
-		return nil, fmt.Errorf("compacting: %w", err)
+		return nil, err
 	}
 	err = readFolder(dir, func(o *offlineFile) error {
 		c, err := newCopy(tmp, o.base)
 		if err != nil {
 			return err
 		}
-		if err := o.copyTo(c, opt.Progress); err != nil {
+		if err := fill(o, c); err != nil {
 			return errors.Join(err, c.close())
 		}
 		r.Rows = c.rows
@@ -58,15 +67,14 @@ func Compact(dir string, opt CompactOptions) (*CompactReport, error) {
 		err = replaceFile(tmp, path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("compacting: %w", errors.Join(err, removeIfThere(tmp)))
+		return nil, errors.Join(err, removeIfThere(tmp))
 	}
 	noteList(path)
-	// What it had, if anything, is in the new file.
 	if err := removeIfThere(filepath.Join(dir, journalName)); err != nil {
-		return nil, fmt.Errorf("compacting: %w", err)
+		return nil, err
 	}
 	if r.After, err = sizeOf(path); err != nil {
-		return nil, fmt.Errorf("compacting: %w", err)
+		return nil, err
 	}
 	r.Took = time.Since(started)
 	return r, nil
@@ -82,6 +90,11 @@ func (o *offlineFile) copyTo(c *rowCopy, progress func(rows int64)) error {
 			progress(c.rows)
 		}
 	}
+	return o.copyJournal(c)
+}
+
+// copyJournal brings an unfinished checkpoint, if there is one, into a copy that is done.
+func (o *offlineFile) copyJournal(c *rowCopy) error {
 	if o.journal == nil {
 		return nil
 	}

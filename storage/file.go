@@ -73,6 +73,7 @@ type file struct {
 	cache *pageCache
 	// damaged is told when a row is not what was written. It does not return.
 	damaged func(error)
+	damage  atomic.Pointer[error] // see DB.Damage
 	refs    atomic.Int32
 	done    chan struct{} // closed with the file
 	err     error         // of closing; after done

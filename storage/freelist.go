@@ -78,13 +78,13 @@ func relist(path string, opt Options) (err error) {
 		}
 	}
 	started := time.Now()
-	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", int64(m.pages)*m.pageSize)
+	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", m.size())
 	free, err := findFree(f, m, opt.Reading)
 	if err != nil {
 		return err
 	}
 	list := m.listPages(free)
-	if err := writeSynced(f, list, int64(m.pages)*m.pageSize); err != nil {
+	if err := writeSynced(f, list, m.size()); err != nil {
 		return err
 	}
 	opt.crash("list-appended")
@@ -116,7 +116,7 @@ func findFree(f *os.File, m boltMeta, reading func(read, size int64) error) (fre
 		return nil, err
 	}
 	var damage error
-	file := &followedFile{file: f, size: int64(m.pages) * m.pageSize, tell: reading}
+	file := &followedFile{file: f, size: m.size(), tell: reading}
 	r := &fileReader{
 		file: file, last: m, most: sweep{sweepPages, sweepBytes},
 		found: func(err error) bool { damage = err; return false },

@@ -35,6 +35,12 @@ type boltMeta struct {
 	tx       uint64 // transaction that wrote it
 }
 
+// size is that of the file in bytes.
+func (m boltMeta) size() int64 { return int64(m.pages) * m.pageSize }
+
+// pagesFor is how many pages so many bytes take.
+func (m boltMeta) pagesFor(bytes int64) uint64 { return uint64((bytes + m.pageSize - 1) / m.pageSize) }
+
 // readBoltMeta reads one of the first two pages.
 func readBoltMeta(page []byte) (m boltMeta, ok bool) {
 	if len(page) < pageHeader+metaLen+8 {

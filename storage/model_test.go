@@ -434,7 +434,7 @@ func (m *machine) Restart(t *rapid.T) {
 }
 
 func (m *machine) Send(t *rapid.T) {
-	s, err := m.db.OpenStream()
+	s, err := m.db.OpenProofreadStream()
 	if errors.Is(err, ErrNoRoom) && m.db.file.unlisted() {
 		return
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -66,19 +67,37 @@ func (r *fileReader) all(size int64, pageSize int) (err error) {
 	if err := r.begin(size); err != nil {
 		return err
 	}
+	r.buckets(r.bucket)
+	r.leftOver()
+	return nil
+}
+
+// buckets marks the free pages and their list, and gives fn the buckets.
+func (r *fileReader) buckets(fn func(element)) {
 	free, err := r.last.freeSpans(r.file)
 	if err != nil {
 		r.damaged("%w", err)
 	}
 	for _, s := range free {
-		r.use(uint64(s.from)/uint64(pageSize), uint64(s.to-s.from)/uint64(pageSize))
+		r.use(uint64(s.from/r.last.pageSize), uint64((s.to-s.from)/r.last.pageSize))
 	}
 	if _, err := r.page(r.last.freelist); err != nil {
 		r.damaged("%w", err)
 	}
-	r.tree(subtree{page: r.last.root}, r.bucket)
-	r.leftOver()
-	return nil
+	r.tree(subtree{page: r.last.root}, fn)
+}
+
+// allButRows leaves only the pages of the rows' tree unmarked, and gives its root. 0: the
+// rows are too few for one, and were read.
+func (r *fileReader) allButRows() (root uint64) {
+	r.buckets(func(e element) {
+		if bytes.Equal(e.key, bucketRows) && e.root() != 0 {
+			root = e.root()
+		} else {
+			r.bucket(e)
+		}
+	})
+	return root
 }
 
 // begin comes before any page is read of a file of so many bytes.
@@ -130,23 +149,47 @@ func (r *fileReader) read(id uint64, use func(id, n uint64) bool) ([]byte, error
 	if _, err := r.file.ReadAt(b, int64(id)*r.last.pageSize); err != nil {
 		return nil, fmt.Errorf("reading page %d: %w", id, err)
 	}
-	n := binary.NativeEndian
-	more := uint64(n.Uint32(b[12:]))
-	switch {
-	case n.Uint64(b) != id:
-		return nil, fmt.Errorf("page %d says that it is page %d", id, n.Uint64(b))
-	case id+more >= r.last.pages:
-		return nil, fmt.Errorf("page %d goes on for %d pages, of %d", id, more, r.last.pages)
-	case !use(id, more+1):
-		return nil, fmt.Errorf("page %d is used twice, or free", id)
-	case more == 0:
-		return b, nil
+	size, err := r.claim(id, b, use)
+	if err != nil || size == r.last.pageSize {
+		return b, err
 	}
-	b = append(b, make([]byte, int64(more)*r.last.pageSize)...)
+	b = append(b, make([]byte, size-r.last.pageSize)...)
 	if _, err := r.file.ReadAt(b[r.last.pageSize:], int64(id+1)*r.last.pageSize); err != nil {
 		return nil, fmt.Errorf("reading what follows page %d: %w", id, err)
 	}
 	return b, nil
+}
+
+// claim gives the bytes that a page has with all that belongs to it, if its head can be believed.
+func (r *fileReader) claim(id uint64, page []byte, use func(id, n uint64) bool) (size int64, err error) {
+	n := binary.NativeEndian
+	more := uint64(n.Uint32(page[12:]))
+	size = int64(more+1) * r.last.pageSize
+	switch {
+	case n.Uint64(page) != id:
+		return 0, fmt.Errorf("page %d says that it is page %d", id, n.Uint64(page))
+	case id+more >= r.last.pages:
+		return 0, fmt.Errorf("page %d goes on for %d pages, of %d", id, more, r.last.pages)
+	case id != r.last.freelist && size > nodeEnd(page)+r.last.pageSize: // it may be more than there is memory
+		return 0, fmt.Errorf("page %d goes on for %d pages, and has nothing for them", id, more)
+	case !use(id, more+1):
+		return 0, fmt.Errorf("page %d is used twice, or free", id)
+	}
+	return size, nil
+}
+
+// nodeEnd is where the last element of a node ends, by its first page, which has the heads of all; 0: it does not tell.
+func nodeEnd(page []byte) int64 {
+	n := binary.NativeEndian
+	at := pageHeader + (int(n.Uint16(page[10:]))-1)*elementSize
+	if at < pageHeader || at+elementSize > len(page) {
+		return 0
+	}
+	word := func(i int) int64 { return int64(n.Uint32(page[at+4*i:])) }
+	if n.Uint16(page[8:]) == branchFlag {
+		return int64(at) + word(0) + word(1)
+	}
+	return int64(at) + word(1) + word(2) + word(3)
 }
 
 const (
@@ -154,6 +197,7 @@ const (
 	leafFlag    = 2
 	elementSize = 16 // of a branch: pos (4), key's length (4), page (8); of a leaf: flags, pos, lengths of key and value (4 each)
 	bucketFlag  = 1  // of a leaf's element
+	bucketHead  = 16 // of its value: page (8), sequence (8); without a page it is all there
 )
 
 // element is a row, a bucket, or the first key of a page below.
@@ -161,6 +205,25 @@ type element struct {
 	key, value []byte
 	page       uint64 // of a branch
 	bucket     bool   // of a leaf
+}
+
+// root is the first page of a bucket; 0: it has none, or is none.
+func (e element) root() uint64 {
+	if !e.bucket || len(e.value) < bucketHead {
+		return 0
+	}
+	return binary.NativeEndian.Uint64(e.value)
+}
+
+// row gives the value of a row without its sum.
+func (e element) row() ([]byte, error) {
+	switch {
+	case e.bucket:
+		return nil, fmt.Errorf("row %.80q is a bucket", e.key)
+	case len(e.key) == 0 || len(e.key) > MaxKey:
+		return nil, fmt.Errorf("there is a row with a key of %d bytes", len(e.key))
+	}
+	return unsealed(e.key, e.value)
 }
 
 // elements takes a page apart.
@@ -178,6 +241,7 @@ func elements(b []byte) (out []element, leaf bool, err error) {
 		return nil, leaf, errors.New("it says that it is empty, and is not") // any other wrong count puts the first key elsewhere
 	}
 	next := uint64(pageHeader + count*elementSize) // bbolt leaves no gaps
+	out = make([]element, 0, count)
 	for i := range count {
 		at := pageHeader + i*elementSize
 		head := b[at:]
@@ -224,10 +288,7 @@ func (r *fileReader) open(t subtree, fn func(element)) (branch []element, isLeaf
 		r.damaged("%w", err)
 		return nil, false
 	}
-	all, isLeaf, err := elements(b)
-	if err == nil {
-		err = inOrder(all, t.from, t.to)
-	}
+	all, isLeaf, err := orderedElements(b, t.from, t.to)
 	if err != nil {
 		r.damaged("page %d: %w", t.page, err)
 		return nil, false
@@ -249,6 +310,12 @@ func (r *fileReader) tree(t subtree, fn func(element)) {
 	}
 }
 
+// orderedElements is elements for a page whose keys must be in order, and those of a subtree.
+func orderedElements(b, from, to []byte) (all []element, leaf bool, err error) {
+	all, leaf, err = elements(b)
+	return all, leaf, cmp.Or(err, inOrder(all, from, to))
+}
+
 func inOrder(all []element, from, to []byte) error {
 	for i, e := range all {
 		if i == 0 && from != nil && !bytes.Equal(e.key, from) || i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0 || to != nil && bytes.Compare(e.key, to) >= 0 {
@@ -260,7 +327,6 @@ func inOrder(all []element, from, to []byte) error {
 
 // bucket reads one of the buckets that the file has.
 func (r *fileReader) bucket(e element) {
-	const head = 16 // page (8), sequence (8); without a page it is all here
 	each := func(row element) {
 		if row.bucket {
 			r.damaged("%.80q in %q is a bucket", row.key, e.key)
@@ -269,20 +335,18 @@ func (r *fileReader) bucket(e element) {
 	if bytes.Equal(e.key, bucketRows) && r.row != nil {
 		each = r.readRow
 	}
-	if !e.bucket || len(e.value) < head {
+	if !e.bucket || len(e.value) < bucketHead {
 		r.damaged("%q is no bucket", e.key)
 		return
 	}
-	if root := binary.NativeEndian.Uint64(e.value); root != 0 {
+	if root := e.root(); root != 0 {
 		r.sweepTree(root, each)
 		return
 	}
 	err := errors.New("it is cut off")
 	var all []element
-	if len(e.value) >= head+pageHeader {
-		if all, _, err = elements(e.value[head:]); err == nil {
-			err = inOrder(all, nil, nil)
-		}
+	if len(e.value) >= bucketHead+pageHeader {
+		all, _, err = orderedElements(e.value[bucketHead:], nil, nil)
 	}
 	if err != nil {
 		r.damaged("bucket %q: %w", e.key, err)
@@ -296,12 +360,6 @@ func (r *fileReader) readRow(e element) {
 	if r.tired {
 		return
 	}
-	value, err := unsealed(e.key, e.value)
-	switch {
-	case e.bucket:
-		err = fmt.Errorf("row %.80q is a bucket", e.key)
-	case len(e.key) == 0 || len(e.key) > MaxKey:
-		err = fmt.Errorf("there is a row with a key of %d bytes", len(e.key))
-	}
+	value, err := e.row()
 	r.tired = err != nil && !r.found(err) || !r.row(e.key, value)
 }

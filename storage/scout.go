@@ -25,9 +25,12 @@ func treeOf(rows *bbolt.Bucket, cache *pageCache) tree {
 	if cache.system == nil || rows.Root() == 0 { // 0: so few that they lie in the page that names them
 		return tree{}
 	}
-	info := rows.Tx().DB().Info()
-	first := *(**byte)(unsafe.Pointer(&info.Data))
-	return tree{unsafe.Slice(first, rows.Tx().Size()), int64(info.PageSize), uint64(rows.Root()), cache}
+	return tree{mapOf(rows.Tx()), int64(rows.Tx().DB().Info().PageSize), uint64(rows.Root()), cache}
+}
+
+// mapOf gives the pages that a transaction has.
+func mapOf(tx *bbolt.Tx) []byte {
+	return unsafe.Slice(*(**byte)(unsafe.Pointer(&tx.DB().Info().Data)), tx.Size())
 }
 
 func (t *tree) cold() bool { return t.cache != nil && t.cache.cold() }

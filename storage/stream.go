@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -50,7 +51,14 @@ type Stream struct {
 // of the next one only, it waits for that to be finished: it is a large one, there is
 // little room, or the last process was ended while it wrote it. So it does for
 // any checkpoint if the file has no list of its free pages (freelist.go, draft.go).
-func (db *DB) OpenStream() (*Stream, error) {
+func (db *DB) OpenStream() (*Stream, error) { return db.openStream(false) }
+
+// OpenProofreadStream is OpenStream for a snapshot that nobody looks into until it is needed.
+// Pages and rows are checked as they pass. If one is damaged, Read fails with ErrDamaged before
+// the end, and Damage tells of it.
+func (db *DB) OpenProofreadStream() (*Stream, error) { return db.openStream(true) }
+
+func (db *DB) openStream(proofread bool) (*Stream, error) {
 	b, err := db.wholeBase()
 	if err != nil {
 		return nil, err
@@ -69,7 +77,10 @@ func (db *DB) OpenStream() (*Stream, error) {
 	context.AfterFunc(s.ctx, func() { _ = r.CloseWithError(ErrClosed) })
 	go func() {
 		out := &spool{db: db, from: b, used: s.used, to: w}
-		err := b.writeTo(out)
+		err := b.writeTo(out, proofread)
+		if errors.Is(err, ErrDamaged) {
+			b.file.noteDamage(err)
+		}
 		b.release()
 		_ = w.CloseWithError(cmp.Or(err, out.flush())) // nil: io.EOF for the reader
 		close(s.done)
@@ -127,10 +138,17 @@ func (db *DB) listedBase() (*base, error) {
 }
 
 // writeTo writes the data file and the trailer.
-func (b *base) writeTo(w io.Writer) error {
+func (b *base) writeTo(w io.Writer, proofread bool) error {
 	sum := sha256.New()
 	buf := bufio.NewWriterSize(w, streamChunk)
-	n, err := b.tx.WriteTo(&blanking{to: io.MultiWriter(buf, sum), file: b.file.raw})
+	proof, to := newProofreader(bytes.NewReader(mapOf(b.tx))), io.MultiWriter(buf, sum)
+	if proofread {
+		to = io.MultiWriter(proof, to)
+	}
+	n, err := b.tx.WriteTo(&blanking{to: to, file: b.file.raw})
+	if proof.damage != nil {
+		return proof.damage // of which bbolt may pass on the text only
+	}
 	if err != nil {
 		return fmt.Errorf("reading data file %s: %w", b.file.path, err)
 	}

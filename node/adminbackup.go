@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,6 +29,9 @@ func (n *Node) adminBackups(mux *http.ServeMux) {
 	})
 }
 
+// damageTrailer follows a backup that ends early because the table is damaged, and says so.
+const damageTrailer = "Parlor-Damage"
+
 // answerBackup streams a backup. If it breaks off, so does the connection,
 // and the file's end is missing: who receives it notices.
 func (n *Node) answerBackup(w http.ResponseWriter, r *http.Request) {
@@ -46,7 +50,13 @@ func (n *Node) answerBackup(w http.ResponseWriter, r *http.Request) {
 	}
 	defer b.stream.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
-	if err := writeBackup(w, b); err != nil {
+	w.Header().Set("Trailer", damageTrailer)
+	err = n.writeBackup(w, b)
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == fault.Damaged {
+		w.Header().Set(damageTrailer, e.Message)
+		return
+	}
+	if err != nil {
 		n.log.Warn("a backup broke off", "err", err)
 		panic(http.ErrAbortHandler) // the connection ends without the end of the file
 	}
@@ -72,6 +82,8 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (m Man
 		return m, sum, nil
 	case to.err != nil:
 		return m, "", to.err
+	case resp.Trailer.Get(damageTrailer) != "":
+		return m, "", fault.New(fault.Damaged, resp.Trailer.Get(damageTrailer))
 	case ctx.Err() != nil:
 		return m, "", fmt.Errorf("the backup was not finished: %w", ctx.Err())
 	case from.err != nil && from.err != io.EOF:

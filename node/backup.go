@@ -79,7 +79,7 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 	if err := n.checkpointAt(ctx, n.Applied()); err != nil {
 		return nil, err
 	}
-	stream, err := n.db.OpenStream()
+	stream, err := n.db.OpenProofreadStream()
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
@@ -108,18 +108,23 @@ func (n *Node) epoch() (epoch string) {
 	return epoch
 }
 
-// Backup writes a backup of the group's state to w.
+// Backup writes a backup of the group's state to w. It fails with the code DAMAGED if a page
+// or a row of this member's table is.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Manifest, error) {
 	b, err := n.startBackup(ctx, o)
 	if err != nil {
 		return Manifest{}, err
 	}
 	defer b.stream.Close()
-	return b.manifest, writeBackup(w, b)
+	return b.manifest, n.writeBackup(w, b)
 }
 
-func writeBackup(w io.Writer, b *openBackup) error {
+func (n *Node) writeBackup(w io.Writer, b *openBackup) error {
 	_, err := backup.Write(w, b.manifest, b.source)
+	if errors.Is(err, storage.ErrDamaged) {
+		n.tellDamage()
+		return n.noBackup(errors.Unwrap(err))
+	}
 	return err
 }
 

@@ -344,7 +344,7 @@ func TestABackupOfOtherRowsThanItSaysIsRefused(t *testing.T) {
 	defer b.stream.Close()
 	b.manifest.StateHash = strings.Repeat("1", 32)
 	var file bytes.Buffer
-	must(t, writeBackup(&file, b))
+	must(t, m.writeBackup(&file, b))
 	_, err = m.Restore(t.Context(), &file, RestoreOptions{})
 	wantCode(t, err, fault.Damaged)
 }

@@ -107,6 +107,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_table_recent_bytes", func() float64 { return float64(n.db.Stats().RecentBytes) })
 	gauge("parlor_requests_waiting", func() float64 { count, _ := n.pending.load(); return float64(count) })
 	gauge("parlor_requests_waiting_bytes", func() float64 { _, bytes := n.pending.load(); return float64(bytes) })
+	gauge("parlor_table_damaged", func() float64 { return oneIf(n.damage() != "") })
 	gauge("parlor_quarantined", func() float64 { return oneIf(n.Quarantined() != nil) })
 	gauge("parlor_voters", func() float64 { v, _ := n.voters(); return float64(v) })
 	gauge("parlor_voters_unreached", func() float64 { return float64(n.unreached.Load()) })

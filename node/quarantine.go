@@ -72,7 +72,7 @@ func (n *Node) loadQuarantine() error {
 // start would serve.
 func (n *Node) quarantine(q Quarantine) {
 	if n.onlyVoter() {
-		n.log.Error("this node's data is damaged, and there is no other node to take it from: restore a backup", "reason", q.Reason)
+		n.log.Error("this node's data is damaged, and there is no other node to take it from: "+RepairAdvice, "reason", q.Reason)
 		return
 	}
 	if !n.quarantined.begin(&q) {
@@ -99,7 +99,11 @@ func (n *Node) tableFailed(reason error) {
 	if n.raft != nil {
 		alone = n.onlyVoter()
 	}
-	if errors.Is(reason, storage.ErrDamaged) && !alone {
+	switch {
+	case !errors.Is(reason, storage.ErrDamaged):
+	case alone:
+		reason = fmt.Errorf("%w; %s", reason, RepairAdvice)
+	default:
 		q := Quarantine{Since: time.Now().UTC(), Index: n.applied.index.Load(), Majority: true, Reason: reason.Error()}
 		b, err := json.Marshal(q)
 		if err == nil {

@@ -270,7 +270,7 @@ func TestAMemberThatCannotStartIsReseededWhileItIsStopped(t *testing.T) {
 }
 
 // rot turns a bit of a value in the data file of a running member.
-func rot(t *testing.T, dir, value string) bool {
+func rot(t testing.TB, dir, value string) bool {
 	t.Helper()
 	f, err := os.OpenFile(filepath.Join(dir, folder.Table, "data.db"), os.O_RDWR, 0)
 	must(t, err)

@@ -68,6 +68,8 @@ type scrubber struct {
 	at    time.Time
 	last  string     // fingerprint of the last answer
 	busy  sync.Mutex // one piece at a time
+
+	unread []byte // the row at which the only voter goes on (damage.go); guarded by busy
 }
 
 // answer keeps what this member says of a piece.
@@ -108,18 +110,37 @@ func (s *scrubber) ahead(applied uint64, now time.Time) uint64 {
 	return 1 + uint64(float64(entries)*scrubNotice.Seconds()/passed.Seconds())
 }
 
+// scrubPiece gives the bytes of a piece, and the time over which it is read.
+func (n *Node) scrubPiece() (bytes int64, spread time.Duration) {
+	every := n.opt.Timing.Scrub
+	return max(1, int64(float64(n.opt.Limits.ScrubBytes)*every.Seconds())), min(every/scrubShare, compareTimeout/2)
+}
+
+// headStart is by how much a reader is ahead of one who takes spread for the whole piece.
+func headStart(begun time.Time, spread time.Duration, done, piece int64) time.Duration {
+	return time.Duration(min(float64(done)/float64(piece), 1)*float64(spread)) - time.Since(begun)
+}
+
+// countScrubbed is told of rows that were read, and where the next ones begin.
+func (n *Node) countScrubbed(rows int, bytes int64, next []byte) {
+	n.metrics.scrubbedRows.Add(rows)
+	n.metrics.scrubbedBytes.AddInt64(bytes)
+	if next == nil {
+		n.metrics.scrubPasses.Inc()
+	}
+}
+
 // compareRows compares the next piece.
 func (n *Node) compareRows(reign context.Context) {
 	if n.onlyVoter() {
-		return // nobody to compare with: storage check reads everything
+		n.proofread(reign)
+		return
 	}
 	ctx, cancel := context.WithTimeout(reign, compareTimeout)
 	defer cancel()
 	applied := n.db.State().Index
-	args := scrubArgs{
-		Index: applied + n.scrub.ahead(applied, time.Now()), From: n.scrub.position(),
-		Bytes: max(1, int64(float64(n.opt.Limits.ScrubBytes)*n.opt.Timing.Scrub.Seconds())),
-	}
+	piece, _ := n.scrubPiece()
+	args := scrubArgs{Index: applied + n.scrub.ahead(applied, time.Now()), From: n.scrub.position(), Bytes: piece}
 	var mu sync.Mutex
 	answers := map[string]scrubAnswer{}
 	f := n.survey(ctx, fmt.Sprintf("the piece of the table from %q on", args.From), args.Index, func(ctx context.Context, id string) (string, error) {
@@ -205,15 +226,12 @@ func (n *Node) sumUp(ctx context.Context, args scrubArgs) (scrubAnswer, error) {
 	}
 	defer t.view.Close()
 	started := time.Now()
-	a, err := digest(ctx, t.view, args, min(n.opt.Timing.Scrub/scrubShare, compareTimeout/2))
+	_, spread := n.scrubPiece()
+	a, err := digest(ctx, t.view, args, spread)
 	if err == nil {
 		n.scrub.answer(a)
-		n.metrics.scrubbedRows.Add(a.Rows)
-		n.metrics.scrubbedBytes.AddInt64(a.Size)
+		n.countScrubbed(a.Rows, a.Size, a.Next)
 		n.metrics.scrub.UpdateDuration(started)
-		if a.Next == nil {
-			n.metrics.scrubPasses.Inc()
-		}
 	}
 	return a, err
 }
@@ -230,8 +248,7 @@ func digest(ctx context.Context, view *storage.Snapshot, args scrubArgs, spread 
 	}()
 	begun := time.Now()
 	e, err := keyspace.Digest(view, args.From, args.Bytes, func(done int64) error {
-		part := min(float64(done)/float64(args.Bytes), 1)
-		view.Rest(time.Duration(part*float64(spread)) - time.Since(begun))
+		view.Rest(headStart(begun, spread, done, args.Bytes))
 		return errors.Join(view.Err(), ctx.Err())
 	})
 	if err != nil {

@@ -41,6 +41,9 @@ type Status struct {
 	// Quarantine says why this member serves nobody: its state differs from
 	// the group's.
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
+	// Damage is what this member, the only voter, has found wrong with its table. It serves
+	// until somebody needs that part.
+	Damage string `json:"damage,omitempty"`
 	// Arriving is how much this member has of the table that it is being sent. A new one knows no members until then.
 	Arriving *Arrival `json:"snapshot_arriving,omitempty"`
 	// Alarms are of members that have too little room: while there is one,
@@ -170,7 +173,7 @@ func (n *Node) Local() Status {
 		Clock: n.readClock(), Disk: n.opt.disk(n.opt.Dir), DataBytes: n.db.Stats().FileBytes,
 		OverlayBytes: n.db.OverlayBytes(), Checkpoint: checkpoint.Index,
 	}
-	s.Quarantine, s.Arriving, s.Alarms = n.Quarantined(), me.Arriving, n.Alarms()
+	s.Quarantine, s.Damage, s.Arriving, s.Alarms = n.Quarantined(), n.damage(), me.Arriving, n.Alarms()
 	s.Ready = s.Leader != "" && s.Applied > 0 && s.Quarantine == nil
 	for _, srv := range n.servers() {
 		m := Member{ID: string(srv.ID), Cluster: string(srv.Address), Voter: srv.Suffrage == raft.Voter, Leader: string(srv.ID) == s.Leader}

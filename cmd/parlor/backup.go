@@ -26,9 +26,10 @@ that was acknowledged before, on whichever node. Any node can be asked, best one
 that does not lead. Nobody waits for it; --rate bounds what it takes from the disk,
 unless the table grows faster than that meanwhile: then the node copies the rest aside.
 
-The file is checked while it is written, and appears under its name only when it is
-whole. It holds everything, passwords' hashes and keys too: keep it as you keep the
-data folder. With - it goes to standard output, for a pipe.`,
+Pages and rows are checked on their way: of a damaged table there is no backup. The
+file appears under its name only when it is whole. It holds everything, passwords'
+hashes and keys too: keep it as you keep the data folder.
+With - it goes to standard output, for a pipe.`,
 		Example: `  parlor backup /backup/parlor-$(date +%F).parlor --data-dir /var/lib/parlor
   parlor backup - --data-dir /var/lib/parlor | ssh vault 'cat > noon.parlor'`,
 		Args: oneArgument("backup needs the file to write, or - for standard output"),

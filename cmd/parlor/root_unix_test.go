@@ -59,7 +59,7 @@ func TestRootBesideTheService(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{
-		{"serve"}, {"recover"}, {"storage", "compact"}, {"storage", "check"}, {"log", "dump"},
+		{"serve"}, {"recover"}, {"storage", "compact"}, {"storage", "repair"}, {"storage", "check"}, {"log", "dump"},
 		{"cluster", "reseed"}, {"reset", "--yes"},
 	} {
 		g.refused(t, root, advice, args...)

@@ -156,6 +156,9 @@ func printTroubles(out io.Writer, s node.Status) {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s has another state than the leader after the same entry: the group finds out who is wrong, look again\n", m.ID, m.Name)
 		}
 	}
+	if s.Damage != "" {
+		_, _ = fmt.Fprintf(out, "\nthis node's table is damaged: %s\n  %s\n", s.Damage, node.RepairAdvice)
+	}
 	for _, a := range s.Alarms {
 		_, _ = fmt.Fprintf(out, "\n%.8s is short of room since %s: %s\n  remove data (DEL, FLUSHDB, XTRIM, VISITOR.REMOVE …) or files from that disk, or make it larger; docs/operations.md\n", a.Member, a.Since.UTC().Format(time.RFC3339), a.Reason)
 	}

@@ -13,11 +13,11 @@ import (
 func storageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "storage",
-		Short: "Look at, check and compact the data folder of a stopped node",
+		Short: "Look at, check, repair and compact the data folder of a stopped node",
 		Args:  noArguments,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(storageStatsCommand(), storageCheckCommand(), storageCompactCommand())
+	cmd.AddCommand(storageStatsCommand(), storageCheckCommand(), storageRepairCommand(), storageCompactCommand())
 	return cmd
 }
 
@@ -68,7 +68,7 @@ func storageCheckCommand() *cobra.Command {
 		Long: `Reads the table's pages and rows, whether they agree with each other and with the
 state hash, and every entry of the log. Exits with 1 if something is damaged. A node of
 a group whose data is damaged is best set up anew from the others: parlor reset, then
-parlor join. A group of one needs a backup: parlor restore.`,
+parlor join. For a group of one there is parlor storage repair.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := stopped.CheckStorage(dir, progressTo(cmd, asJSON, "rows read"))
@@ -91,7 +91,7 @@ parlor join. A group of one needs a backup: parlor restore.`,
 			if len(r.Damage) > 0 {
 				return &fault.Error{Code: fault.Damaged, Message: fmt.Sprintf(
 					"%d things are wrong with the data in %s; in a group: parlor reset and parlor join take it from the others; "+
-						"else parlor recover if it is the log, a backup if it is the table", len(r.Damage), dir)}
+						"else parlor recover if it is the log, parlor storage repair if it is the table", len(r.Damage), dir)}
 			}
 			return nil
 		},

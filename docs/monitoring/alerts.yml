@@ -42,6 +42,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found a state that differs from the group's"
           do: "parlor status; parlor cluster reseed on the node in quarantine; look for damage of its disk and memory"
+      - alert: ParlorTableDamaged
+        expr: parlor_table_damaged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is the only node, and its table is damaged"
+          do: "keep the backups that there are; docs/operations.md, The table of the only node is damaged"
       - alert: ParlorLeaderChanges
         expr: increase(parlor_leader_changes_total[15m]) > 5
         labels: {severity: warning}

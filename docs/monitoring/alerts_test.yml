@@ -10,6 +10,7 @@ tests:
       - {series: 'parlor_leader_known{job="parlor", instance="c"}', values: "1x3 0x40"}
       - {series: 'parlor_alarms{job="parlor", instance="a"}', values: "0x20 1x20"}
       - {series: 'parlor_alarms{job="parlor", instance="b"}', values: "0x20 1x20"}
+      - {series: 'parlor_table_damaged{job="parlor", instance="a"}', values: "0x20 1x20"}
       - {series: 'parlor_quarantined{job="parlor", instance="a"}', values: "0x20 1x20"}
       - {series: 'parlor_leader_changes_total{job="parlor", instance="a"}', values: "0+1x40"}
       - {series: 'parlor_leader_changes_total{job="parlor", instance="b"}', values: "1x40"}
@@ -39,6 +40,13 @@ tests:
             exp_annotations:
               summary: "a node is short of room: the group takes only what makes room"
               do: "parlor status says which node; docs/operations.md, The disk fills up"
+      - eval_time: 6m
+        alertname: ParlorTableDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: parlor, instance: a}
+            exp_annotations:
+              summary: "a is the only node, and its table is damaged"
+              do: "keep the backups that there are; docs/operations.md, The table of the only node is damaged"
       - eval_time: 6m
         alertname: ParlorStateDiffers
         exp_alerts:

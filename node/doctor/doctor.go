@@ -41,6 +41,7 @@ type Patient struct {
 	Refused error    // why one that does not would not start on what is in the folder
 	// Quarantine is why one that runs serves nobody; "" if it does.
 	Quarantine string
+	Damage     string            // what one that runs alone has found wrong with its table
 	Listen     map[string]string // addresses it listens on, by what for
 	Cluster    string            // address at which the other members reach it; "" if it belongs to no group
 	Hidden     error             // why other machines do not reach it by its host name; nil: they do
@@ -186,6 +187,8 @@ func (p Patient) data() []Finding {
 		return []Finding{{Check: "data", Status: Fail, Found: p.Refused.Error(), Advice: "the node does not start like this; parlor serve says what helps"}}
 	case p.Quarantine != "":
 		return []Finding{{Check: "data", Status: Fail, Found: "the node is in quarantine: " + p.Quarantine, Advice: "parlor cluster reseed gives it the group's"}}
+	case p.Damage != "":
+		return []Finding{{Check: "data", Status: Fail, Found: "the table is damaged: " + p.Damage, Advice: "keep the backups that there are; stop the node, then parlor storage repair"}}
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func attend(ctx context.Context, p *doctor.Patient) {
 // hear takes what a running member says. Of one that the group has not taken in
 // yet that is little: where the others are the folder knows from joining.
 func hear(p *doctor.Patient, status node.Status) {
-	p.Running, p.Leader = true, status.Leader
+	p.Running, p.Leader, p.Damage = true, status.Leader, status.Damage
 	if status.Quarantine != nil {
 		p.Quarantine = status.Quarantine.Reason
 	}

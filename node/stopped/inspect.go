@@ -31,27 +31,32 @@ type Contents struct {
 // tmp, which it removes again, and checks every row. It gives what is in it
 // and the file's checksum, in hex.
 func VerifyBackup(r io.Reader, tmp string) (m backup.Manifest, sum string, c Contents, err error) {
+	m, sum, err = readBackup(r, tmp, func(rows storage.Reader, st storage.State) error {
+		c = contentsOf(rows, st)
+		return nil
+	})
+	return m, sum, c, err
+}
+
+// readBackup puts the table of a backup together below tmp, checks it, and calls fn with it.
+func readBackup(r io.Reader, tmp string, fn func(storage.Reader, storage.State) error) (m backup.Manifest, sum string, err error) {
 	b, err := backup.Open(r)
 	if err != nil {
-		return m, "", c, staging.BackupError(err)
+		return m, "", staging.BackupError(err)
 	}
 	s, err := staging.Open(tmp, b.Manifest().ClusterID)
 	if err != nil {
-		return m, "", c, fmt.Errorf("making room for the backup: %w", err)
+		return m, "", fmt.Errorf("making room for the backup: %w", err)
 	}
 	defer s.Remove()
 	s.Manifest = b.Manifest()
 	if sum, err = s.Receive(b); err != nil {
-		return m, "", c, err
+		return m, "", err
 	}
 	if err := s.Check(); err != nil {
-		return m, "", c, err
+		return m, "", err
 	}
-	err = s.DB.View(func(rows storage.Reader, st storage.State) error {
-		c = contentsOf(rows, st)
-		return nil
-	})
-	return s.Manifest, sum, c, err
+	return s.Manifest, sum, s.DB.View(fn)
 }
 
 // prefixesMax is how many prefixes are counted one by one; the rest is "…".

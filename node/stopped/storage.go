@@ -186,12 +186,8 @@ func (r *StorageReport) checkLog(dir string, at storage.Meta) (err error) {
 // What ends it before its end leaves the folder as it was.
 func CompactStorage(dir string, progress func(rows int64)) (c Compacted, err error) {
 	err = offlineFolder(dir, func(folder.Identity) error {
-		s, err := storage.Inspect(filepath.Join(dir, folder.Table))
-		if err != nil {
-			return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
-		}
-		if free := folder.DiskOf(dir).Free; free > 0 && uint64(s.FileBytes-s.FreeBytes) > free {
-			return fault.New(fault.NoSpace, fmt.Sprintf("the new file takes up to %d bytes, the disk of %s has %d left", s.FileBytes-s.FreeBytes, dir, free))
+		if err := roomForCopy(dir); err != nil {
+			return err
 		}
 		r, err := storage.Compact(filepath.Join(dir, folder.Table), storage.CompactOptions{Progress: progress})
 		if err != nil {
@@ -201,4 +197,16 @@ func CompactStorage(dir string, progress func(rows int64)) (c Compacted, err err
 		return nil
 	})
 	return c, err
+}
+
+// roomForCopy fails unless the table's file can be written anew beside itself.
+func roomForCopy(dir string) error {
+	s, err := storage.Inspect(filepath.Join(dir, folder.Table))
+	if err != nil {
+		return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+	}
+	if free := folder.DiskOf(dir).Free; free > 0 && uint64(s.FileBytes-s.FreeBytes) > free {
+		return fault.New(fault.NoSpace, fmt.Sprintf("the new file takes up to %d bytes, the disk of %s has %d left", s.FileBytes-s.FreeBytes, dir, free))
+	}
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/folder"
@@ -247,11 +246,10 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 // lastContact is how many seconds ago this member heard from the leader; nil
 // if it leads itself, or has heard of none since its start.
 func (n *Node) lastContact() *float64 {
-	at := n.raft.LastContact()
-	if n.raft.State() == raft.Leader || at.IsZero() {
+	if n.raft.State() == raft.Leader || n.raft.LastContact().IsZero() {
 		return nil
 	}
-	since := time.Since(at).Seconds()
+	since := n.trans.Silence().Seconds()
 	return &since
 }
 

@@ -36,11 +36,18 @@ type standpoint interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-// Begin has entries sent ahead from now on.
+// Begin has entries sent ahead, and heartbeats taken, from now on.
 func (t *Transport) Begin(r standpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.raft = r
+}
+
+// standpoint is nil before Begin.
+func (t *Transport) standpoint() standpoint {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.raft
 }
 
 // Ahead is told of entries that are about to be stored, by who stores them. He keeps his

@@ -59,9 +59,7 @@ func (t *Transport) setAway(f *follower, away bool) {
 // sendsTo says whether this member leads in a term, and the other one is in its
 // group.
 func (t *Transport) sendsTo(id raft.ServerID, term uint64) bool {
-	t.mu.Lock()
-	r := t.raft
-	t.mu.Unlock()
+	r := t.standpoint()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
 		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }

@@ -64,6 +64,8 @@ func (r *receiver) run() {
 			} else {
 				r.pass(r.watchInstall(rpc))
 			}
+		case args := <-r.beats:
+			r.notify(args)
 		case <-applied:
 		case <-look:
 		case <-r.ended:
@@ -87,7 +89,7 @@ func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
 	case args.LeaderCommitIndex <= takes:
 		if committed := committedBefore(args); entries && committed > r.told {
 			r.told = committed
-			r.pass(raft.RPC{Command: newsIn(args, committed), RespChan: make(chan raft.RPCResponse, 1)})
+			r.notify(newsIn(args, committed))
 		}
 		r.pass(rpc)
 	case entries:
@@ -101,7 +103,7 @@ func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
 // request if it can.
 func (r *receiver) goOn() {
 	// raft takes news for a sign of life, and would vote for nobody else.
-	if r.silence() > r.member.Silence {
+	if r.Silence() > r.member.Silence {
 		r.giveUp()
 		return
 	}
@@ -159,6 +161,11 @@ func (r *receiver) commitIndex() uint64 {
 		return 0
 	}
 	return r.raft.CommitIndex()
+}
+
+// notify gives raft an append whose answer nobody waits for.
+func (r *receiver) notify(args *raft.AppendEntriesRequest) {
+	r.pass(raft.RPC{Command: args, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
 func (r *receiver) pass(rpc raft.RPC) {

@@ -2,7 +2,7 @@
 // connections of package link.
 //
 // raft's own transport does the encoding. Around it is what raft 1.7.3 does not do, or
-// not well: entries go out while this member's disk still writes them (ahead.go),
+// not well: heartbeats change nothing beside its loop (heartbeats.go), entries go out while this member's disk still writes them (ahead.go),
 // followers hear at once what is committed (commits.go), but no faster than they can carry it out
 // (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go),
 // slow lines (renewed.go) and long ones (longer.go), a leader knows until when it has led for sure (standing.go), a follower that has
@@ -28,11 +28,12 @@ type Transport struct {
 
 	Standing standing
 
-	beats sync.RWMutex  // held by who handles a heartbeat
-	ended chan struct{} // closed by Close, with beats held
+	ending sync.Once
+	ended  chan struct{} // closed by Close
 
 	receiving sync.Once
-	received  chan raft.RPC // capacity 1: news and their request wake raft once
+	received  chan raft.RPC                   // capacity 1: news and their request wake raft once
+	beats     chan *raft.AppendEntriesRequest // capacity 1: a heartbeat that was answered, for raft
 	arriving  atomic.Pointer[arriving]
 
 	made         time.Time
@@ -42,7 +43,7 @@ type Transport struct {
 	work chan func() // for goroutines that have nothing to do: beside
 
 	mu        sync.Mutex
-	raft      standpoint // nil: nothing is sent ahead of it
+	raft      standpoint // nil before Begin
 	peers     map[raft.ServerID]*follower
 	committed position // the last that is worth telling
 }
@@ -127,7 +128,23 @@ type follower struct {
 func New(m Member, w Wire) *Transport {
 	return &Transport{
 		Wire: w, member: m, peers: map[raft.ServerID]*follower{}, made: time.Now(),
-		received: make(chan raft.RPC, 1), work: make(chan func()), ended: make(chan struct{}),
+		received: make(chan raft.RPC, 1), beats: make(chan *raft.AppendEntriesRequest, 1),
+		work: make(chan func()), ended: make(chan struct{}),
+	}
+}
+
+// Close is part of raft.WithClose.
+func (t *Transport) Close() error {
+	t.ending.Do(func() { close(t.ended) })
+	return t.Wire.Close()
+}
+
+func (t *Transport) hasEnded() bool {
+	select {
+	case <-t.ended:
+		return true
+	default:
+		return false
 	}
 }
 

@@ -9,14 +9,17 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/transport"
+	"github.com/parlorchat/parlor/raftfsm"
+	"github.com/parlorchat/parlor/storage/command"
 )
 
 // lines are the lines between members, of which some are slow or cut.
 type lines struct {
-	mu   sync.Mutex
-	slow map[raft.ServerID]chan raft.ServerID // who gets no answers for a while, and where it is told that one to a heartbeat is there
-	cut  map[raft.ServerID]bool               // who hears nothing
-	held chan struct{}                        // closed when answers that are held may go on
+	mu    sync.Mutex
+	slow  map[raft.ServerID]chan raft.ServerID // who gets no answers for a while, and where it is told that one to a heartbeat is there
+	cut   map[raft.ServerID]bool               // who hears nothing
+	still raft.ServerID                        // who sends nothing, and hears heartbeats only
+	held  chan struct{}                        // closed when answers that are held may go on
 }
 
 // line is a member's end of them.
@@ -44,6 +47,7 @@ func (w *lines) mend() {
 	defer w.mu.Unlock()
 	clear(w.slow)
 	clear(w.cut)
+	w.still = ""
 	if w.held != nil {
 		close(w.held)
 		w.held = nil
@@ -52,14 +56,15 @@ func (w *lines) mend() {
 
 var errCut = errors.New("the line is cut")
 
-func (l *line) deaf(id raft.ServerID) bool {
+func (l *line) loses(to raft.ServerID, heartbeat bool) bool {
 	l.lines.mu.Lock()
 	defer l.lines.mu.Unlock()
-	return l.lines.cut[id]
+	return l.lines.cut[to] || l.lines.still == l.self() || l.lines.still == to && !heartbeat
 }
 
 func (l *line) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if l.deaf(id) {
+	heartbeat := args.PrevLogEntry == 0 && len(args.Entries) == 0
+	if l.loses(id, heartbeat) {
 		return errCut
 	}
 	err := l.Wire.AppendEntries(id, target, args, resp)
@@ -67,7 +72,7 @@ func (l *line) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *
 	arrived, held := l.lines.slow[l.self()], l.lines.held
 	l.lines.mu.Unlock()
 	if arrived != nil {
-		if args.PrevLogEntry == 0 && len(args.Entries) == 0 {
+		if heartbeat {
 			arrived <- id
 		}
 		<-held
@@ -76,7 +81,7 @@ func (l *line) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *
 }
 
 func (l *line) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if l.deaf(id) {
+	if l.loses(id, false) {
 		return errCut
 	}
 	return l.Wire.RequestVote(id, target, args, resp)
@@ -163,4 +168,32 @@ func TestAnAnswerThatWasUnderWayIsNoLicenceToRead(t *testing.T) {
 	if got := receive(t, "the reader", read); got != "after" {
 		t.Errorf("%q was read, %q had been acknowledged", got, "after")
 	}
+}
+
+// A leader stands still, and another one is elected. The first that he hears of it is a heartbeat,
+// and then he goes on with an entry that he was about to write.
+func TestALeaderWhoHasStoodStillKeepsNoEntryOfHisOwn(t *testing.T) {
+	t.Parallel()
+	w := new(lines)
+	g := form(t, 3, func(o *Options) {
+		w.join(t, o)
+		o.Timing.Heartbeat, o.Timing.Election = slowness*5*time.Second, slowness*5*time.Second
+	})
+	t.Cleanup(w.mend)
+	old, other := g.members[g.leader()], g.members[g.follower()]
+	g.do(old, "SET", "x", "before")
+	g.converge()
+	w.mu.Lock()
+	w.still = raft.ServerID(old.id.NodeID)
+	w.mu.Unlock()
+	term := old.raft.CurrentTerm()
+	g.depose(old, other)
+	g.wait("a heartbeat of his successor", func() bool { return old.raft.CurrentTerm() > term })
+
+	item := raftfsm.AppendItem(nil, &raftfsm.Item{Boot: 1, Seq: 1, Request: command.Request{Commands: []command.Args{command.New("SET", "x", "his own")}}})
+	if err := old.raft.Apply(raftfsm.EncodeParts(0, 1, 1, [][]byte{item}), 0).Error(); err == nil {
+		t.Error("his entry is committed")
+	}
+	w.mend()
+	g.allHave("before")
 }

@@ -16,6 +16,10 @@ import (
 // answer says that this member knows no later term, and so has voted for no later leader: raft raises its term before it
 // votes. No more is concluded from it (standing.go); in particular it commits nothing.
 
+// beatsPerSilence is of how many heartbeats of its term raft hears in Member.Silence, at most. Each round of
+// reads sends one, and to wake the loop for all would cost them a fifteenth.
+const beatsPerSilence = 50
+
 var errNotBegun = errors.New("the member is starting")
 
 // SetHeartbeatHandler is part of raft.Transport.
@@ -32,13 +36,17 @@ func (t *Transport) heartbeat(args *raft.AppendEntriesRequest) (any, error) {
 	case r == nil:
 		return nil, errNotBegun
 	}
-	if term := r.CurrentTerm(); term > args.Term {
+	term := r.CurrentTerm()
+	if term > args.Term {
 		return &raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: term}, nil
 	}
 	t.hear()
-	select {
-	case t.beats <- args:
-	default: // raft is yet to hear of an earlier one, and more will come
+	if now := t.heard.Load(); term < args.Term || time.Duration(now-t.beaten.Load()) >= t.member.Silence/beatsPerSilence {
+		select {
+		case t.beats <- args:
+			t.beaten.Store(now)
+		default: // raft is yet to hear of an earlier one, and more will come
+		}
 	}
 	return &raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, Success: true}, nil
 }

@@ -24,7 +24,7 @@ func (b *beaten) SetHeartbeatHandler(handle func(raft.RPC)) { b.handle = handle 
 func newBeaten(t *testing.T) *beaten {
 	addr, wire := raft.NewInmemTransport("")
 	b := &beaten{Wire: wire, log: heldLog{raft.NewInmemStore(), make(chan struct{}, 1)}}
-	config, snapshots, trans := raft.DefaultConfig(), raft.NewInmemSnapshotStore(), New(willing(), b)
+	config, snapshots, trans := raft.DefaultConfig(), raft.NewInmemSnapshotStore(), New(Member{Silence: time.Second / 2}, b)
 	config.LocalID, config.LogOutput = "old", io.Discard
 	err := raft.BootstrapCluster(config, b.log, b.log, snapshots, trans, raft.Configuration{Servers: []raft.Server{{ID: "old", Address: addr}}})
 	must(t, err)
@@ -96,18 +96,18 @@ func TestOnlyHeartbeatsOfTheLatestLeaderCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBeaten(t)
 		term := b.raft.CurrentTerm() + 1
-		beatForAMinute := func(of uint64, want bool) {
-			for range 600 {
+		keepBeating := func(of uint64, want bool) {
+			for range 2000 {
 				if taken, theirs, err := b.beat(of); taken != want || theirs < term {
 					t.Fatalf("a heartbeat of term %d is taken: %v, in term %d; %v", of, taken, theirs, err)
 				}
-				time.Sleep(100 * time.Millisecond)
+				time.Sleep(3 * time.Millisecond)
 			}
 		}
-		if beatForAMinute(term, true); b.raft.CurrentTerm() != term {
+		if keepBeating(term, true); b.raft.CurrentTerm() != term {
 			t.Error("it has stood for election")
 		}
-		if beatForAMinute(term-1, false); b.raft.CurrentTerm() == term {
+		if keepBeating(term-1, false); b.raft.CurrentTerm() == term {
 			t.Error("a former leader keeps it from an election")
 		}
 	})

@@ -38,6 +38,7 @@ type Transport struct {
 
 	made         time.Time
 	heard        atomic.Int64 // when a leader last was, as a time.Duration since made
+	beaten       atomic.Int64 // when a heartbeat last went into beats, likewise
 	leaderCommit atomic.Uint64
 
 	work chan func() // for goroutines that have nothing to do: beside

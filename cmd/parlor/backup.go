@@ -55,7 +55,7 @@ With - it goes to standard output, for a pipe.`,
 		},
 	}
 	addDataDir(cmd, &dir)
-	cmd.Flags().StringVar(&rate, "rate", "32MB", "most to read per second, such as 100MB; 0 for no limit")
+	cmd.Flags().StringVar(&rate, "rate", "32MB", "most to read per second, such as 100MB; 0 for the 128MB that a node sends at most")
 	cmd.Flags().BoolVar(&stale, "stale", false, "take what this node has, without asking the others: when the group has no majority")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object (with - on standard error)")
 	return cmd

@@ -44,5 +44,6 @@ func parseSize(text string) (int64, error) {
 // isTerminal says whether somebody looks at what is written there.
 func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && f.Name() != os.DevNull
+	null, _ := os.Stat(os.DevNull) // nil is the same as no file
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
 }

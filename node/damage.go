@@ -47,7 +47,7 @@ func (n *Node) proofread(reign context.Context) {
 // tellDamage acts on what was found in the data file, if anything.
 func (n *Node) tellDamage() {
 	if err := n.db.Damage(); err != nil {
-		n.quarantine(Quarantine{Since: time.Now().UTC(), Index: n.Applied(), Majority: true, Reason: err.Error()})
+		n.quarantine(n.quarantineFor(err))
 	}
 }
 

@@ -91,6 +91,11 @@ func (n *Node) quarantine(q Quarantine) {
 	n.background(n.resign)
 }
 
+// quarantineFor gives the record of damage that this member has found by itself: no majority could say otherwise.
+func (n *Node) quarantineFor(damage error) Quarantine {
+	return Quarantine{Since: time.Now().UTC(), Index: n.applied.index.Load(), Majority: true, Reason: damage.Error()}
+}
+
 // tableFailed ends the process. If the table has given back something else
 // than was written, the next start is to serve nobody: that row is not the
 // only one, perhaps.
@@ -104,8 +109,7 @@ func (n *Node) tableFailed(reason error) {
 	case alone:
 		reason = fmt.Errorf("%w; %s", reason, RepairAdvice)
 	default:
-		q := Quarantine{Since: time.Now().UTC(), Index: n.applied.index.Load(), Majority: true, Reason: reason.Error()}
-		b, err := json.Marshal(q)
+		b, err := json.Marshal(n.quarantineFor(reason))
 		if err == nil {
 			err = storage.WriteFile(filepath.Join(n.opt.Dir, folder.QuarantineFile), b, 0o600)
 		}

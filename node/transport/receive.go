@@ -155,12 +155,10 @@ func (r *receiver) accepts(news *raft.AppendEntriesRequest) bool {
 
 // commitIndex is raft's; 0 before Begin.
 func (r *receiver) commitIndex() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.raft == nil {
-		return 0
+	if s := r.standpoint(); s != nil {
+		return s.CommitIndex()
 	}
-	return r.raft.CommitIndex()
+	return 0
 }
 
 // notify gives raft an append whose answer nobody waits for.

@@ -12,8 +12,9 @@ import (
 )
 
 // worn is a table of three levels with free pages, whose values are empty, short, or take several pages.
+// Nothing works on it in the background, so that tests may reach into it.
 func worn(t testing.TB) *DB {
-	db := tempDB(t, Options{ClusterID: "g"})
+	db := tempDB(t, Options{ClusterID: "g", GarbageBudget: 1, CompactBytes: -1})
 	for round := range 3 {
 		var rows []string
 		for i := round; i < 200; i += 1 + 20*round {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -93,6 +94,9 @@ type FSM struct {
 	trail   trail
 	record  atomic.Bool
 	reseed  atomic.Pointer[reseed] // waits for Snapshot
+	// filing is held from when raft is told of a checkpoint until it has noted it. If a snapshot were
+	// installed in between, raft would note the checkpoint last, and believe that the log ends there.
+	filing sync.Mutex
 
 	atHand   atHand
 	running  running
@@ -247,7 +251,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("freezing the table: %w", err)
 	}
-	return &snapshot{checkpoint: c}, nil
+	return &snapshot{checkpoint: c, filing: &f.filing}, nil
 }
 
 // Restore implements raft.FSM: it replaces the table. If it fails, the table
@@ -260,6 +264,8 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restoring: %w", err)
 	}
+	f.filing.Lock()
+	defer f.filing.Unlock()
 	if err := f.cfg.DB.Install(in); err != nil {
 		return errors.Join(err, in.Discard())
 	}

@@ -177,9 +177,9 @@ func (s *SnapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 type sink struct {
 	store   *SnapshotStore
 	meta    raft.SnapshotMeta
-	in      *storage.Incoming   // from the first Write on
-	checked bool                // in was finished before it came: Ready
-	written *storage.Checkpoint // by Persist
+	in      *storage.Incoming // from the first Write on
+	checked bool              // in was finished before it came: Ready
+	written *snapshot         // by Persist
 	ended   bool
 	over    func() // nothing comes any more, or it never did
 }
@@ -250,10 +250,8 @@ func (k *sink) Close() error {
 	case k.written == nil:
 		k.over()
 		return errors.New("closing a snapshot that nothing was written to")
-	case k.written.Stale():
-		return storage.ErrStale
 	}
-	return nil
+	return k.written.file()
 }
 
 func (k *sink) finish() error {
@@ -297,7 +295,11 @@ func (r *received) Close() error {
 }
 
 // snapshot is a frozen table.
-type snapshot struct{ checkpoint *storage.Checkpoint }
+type snapshot struct {
+	checkpoint *storage.Checkpoint
+	filing     *sync.Mutex // the FSM's
+	holds      bool
+}
 
 // Persist implements raft.FSMSnapshot: it writes the frozen rows to the data
 // file, together with what raft files them under. raft shortens its log only
@@ -314,9 +316,24 @@ func (s *snapshot) Persist(to raft.SnapshotSink) error {
 	if err := s.checkpoint.Write(m); err != nil {
 		return err
 	}
-	k.written = s.checkpoint
+	k.written = s
+	return nil
+}
+
+// file fails if the table was replaced since Persist, and keeps it from that until Release.
+func (s *snapshot) file() error {
+	s.filing.Lock()
+	if s.holds = true; s.checkpoint.Stale() {
+		return storage.ErrStale
+	}
 	return nil
 }
 
 // Release implements raft.FSMSnapshot.
-func (s *snapshot) Release() { s.checkpoint.Release() }
+func (s *snapshot) Release() {
+	s.checkpoint.Release()
+	if s.holds {
+		s.holds = false
+		s.filing.Unlock()
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
@@ -193,6 +194,32 @@ func TestCheckpointWrittenBeforeAnInstallIsNotAnnounced(t *testing.T) {
 		t.Errorf("closing: %v", err)
 	}
 	b.restart()
+	b.sameAs(a)
+}
+
+// And between the closing and raft's note of it.
+func TestAnInstallWaitsUntilRaftHasNotedACheckpoint(t *testing.T) {
+	a, b := newMember(t, alice), newMember(t, bob)
+	a.fill(100)
+	a.mustSnapshot()
+	b.fill(10)
+	snap, err := b.fsm.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := b.snaps.Create(1, 10, 1, testConfiguration(), 1, nil)
+	if err := errors.Join(err, snap.Persist(sink), sink.Close()); err != nil {
+		t.Fatal(err)
+	}
+	noted := make(chan uint64, 1)
+	time.AfterFunc(200*time.Millisecond, func() { // however long it takes
+		noted <- b.fsm.Applied()
+		snap.Release()
+	})
+	b.mustInstall(a, 0, 0)
+	if at := <-noted; at != 10 {
+		t.Errorf("raft notes the checkpoint of entry 10 when the table is at %d", at)
+	}
 	b.sameAs(a)
 }
 

@@ -94,3 +94,41 @@ func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
 		return errors.As(leader.TransferLeader(t.Context(), late.NodeID()), &e) && e.Code == fault.Behind
 	})
 }
+
+// deaf is a wire on which whoever is asked to lead does not hear it.
+type deaf struct {
+	transport.Wire
+	asked chan<- struct{}
+}
+
+func (w deaf) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	if string(args.ID) == string(id) { // it stands by itself
+		return w.Wire.TimeoutNow(id, target, args, resp)
+	}
+	w.asked <- struct{}{}
+	return nil
+}
+
+// One who is drained hands over as soon as he is elected. raft takes no entries until it gives that up, after Timing.Election.
+func TestALeaderWaitsWithHisFirstEntryWhileHeHandsOver(t *testing.T) {
+	t.Parallel()
+	for name, forEver := range map[string]bool{"in vain": false, "for ever": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			asked, ended := make(chan struct{}, 1), make(chan error, 1)
+			g := form(t, 2, func(o *Options) {
+				o.wire = func(w transport.Wire) transport.Wire { return deaf{w, asked} }
+				o.Fatal = func(err error) { ended <- err }
+				if o.Timing.Heartbeat, o.Timing.Election = 3*time.Second, 3*time.Second; forEver {
+					o.Timing.Election, o.Timing.Propose = time.Hour, 5*time.Second
+				}
+			})
+			leader, heir := g.members[g.leader()], g.members[g.follower()]
+			leader.raft.LeadershipTransferToServer(raft.ServerID(heir.NodeID()), raft.ServerAddress(heir.Cluster()))
+			receive(t, "the heir to be asked", asked)
+			if _, err := leader.writeBarrier(); (err != nil) != forEver || (len(ended) > 0) != forEver {
+				t.Errorf("%v; the process has ended: %v", err, len(ended) > 0)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"io"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,5 +103,57 @@ func TestTheTableOfADeposedLeaderHoldsNobodyUp(t *testing.T) {
 	must(t, <-answered)
 	if resp.Success || resp.Term <= 1 {
 		t.Errorf("the sender is told %+v", resp)
+	}
+}
+
+// forgetful is a wire that loses one answer: that to the first snapshot, or to the first entries behind it.
+type forgetful struct {
+	transport.Wire
+	ofSnapshot bool
+	table      *atomic.Uint64 // its last entry
+	lost       *atomic.Bool
+}
+
+func (w forgetful) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := w.Wire.InstallSnapshot(id, target, args, resp, data)
+	if err == nil && w.table.CompareAndSwap(0, args.LastLogIndex) && w.ofSnapshot && !w.lost.Swap(true) {
+		return errCut
+	}
+	return err
+}
+
+func (w forgetful) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := w.Wire.AppendEntries(id, target, args, resp)
+	if table := w.table.Load(); err == nil && table > 0 && args.PrevLogEntry == table && len(args.Entries) > 0 && !w.lost.Swap(true) {
+		return errCut
+	}
+	return err
+}
+
+func TestAnAnswerThatIsLostCostsNoSecondTable(t *testing.T) {
+	t.Parallel()
+	for name, ofSnapshot := range map[string]bool{"to the table": true, "to the entries behind it": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var table atomic.Uint64
+			var lost atomic.Bool
+			g := form(t, 3, func(o *Options) {
+				shortLog(o)
+				o.Timing.Heartbeat, o.Timing.Election = slowness*5*time.Second, slowness*5*time.Second
+				o.Limits.CheckpointEvery = time.Hour
+				o.wire = func(w transport.Wire) transport.Wire { return forgetful{w, ofSnapshot, &table, &lost} }
+			})
+			f := g.follower()
+			dir := g.leaveBehind(f)
+			g.do(g.members[g.leader()], "SET", "x", "behind the table")
+			g.converge()
+			table.Store(0)
+			lost.Store(false)
+			g.restart(f, dir)
+			g.allHave("behind the table")
+			if n := g.members[f].metrics.snapshotsIn.Get(); n != 1 || !lost.Load() {
+				t.Errorf("it has installed %d tables; an answer was lost: %v", n, lost.Load())
+			}
+		})
 	}
 }

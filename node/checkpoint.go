@@ -51,6 +51,12 @@ func (n *Node) checkpointDue() bool {
 
 func (n *Node) lastCheckpoint() time.Time { return time.Unix(0, n.checkpointed.Load()) }
 
+// checkpointEnd is transport.Member.Checkpoint.
+func (n *Node) checkpointEnd() (index, term uint64) {
+	_, m := n.db.Checkpointed()
+	return m.Index, m.Term
+}
+
 // checkpoint writes one now. It may fail for reasons that pass: a change of
 // the membership that is under way, a snapshot that comes in.
 func (n *Node) checkpoint() {

@@ -107,6 +107,24 @@ func TestARemovalThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	wantCode(t, only.members[0].Remove(t.Context(), only.members[0].NodeID(), true), fault.Quorum)
 }
 
+// Of the two who are left, one has never heard of the other, who alone can lead.
+func TestAMemberThatWasAwayElectsWhoHasJoinedMeanwhile(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, nil)
+	dir, replaced := g.members[1].opt.Dir, g.members[2].NodeID()
+	g.kill(1)
+	newcomer := g.join()
+	g.waitVoters(4)
+	must(t, g.members[0].Remove(t.Context(), replaced, true))
+	g.kill(2)
+	g.waitVoters(3)
+	g.do(newcomer, "SET", "x", "kept")
+	g.kill(0)
+	g.restart(1, dir)
+	g.members = []*Node{g.members[1], newcomer}
+	g.allHave("kept")
+}
+
 func TestTheLeadershipIsHandedOver(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, nil)

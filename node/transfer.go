@@ -73,7 +73,7 @@ func (n *Node) waitInStep(ctx context.Context, id raft.ServerID) error {
 	defer cancel()
 	term, last := n.raft.CurrentTerm(), n.raft.LastIndex()
 	for {
-		if n.trans.Acked(id, term) >= last {
+		if n.trans.Counted(id, term) >= last {
 			return nil
 		}
 		if n.raft.State() != raft.Leader {

@@ -20,6 +20,9 @@ import (
 // have is a member like any other that lacks it; it never leads again in that
 // term, so no other entry will have that place and term.
 //
+// A change of the membership does not go ahead. If it took the other one's vote in a group of two, and the
+// leader died without it, neither could be elected: the one has no vote, the other the shorter log.
+//
 // The answer that raft gets may be as old as this member's append took. raft's lease
 // takes it for one of now; reads ask standing.go, which knows when each request was
 // sent.
@@ -33,6 +36,7 @@ type standpoint interface {
 	CurrentTerm() uint64
 	CommitIndex() uint64
 	State() raft.RaftState
+	LeaderWithID() (raft.ServerAddress, raft.ServerID)
 	GetConfiguration() raft.ConfigurationFuture
 }
 
@@ -66,7 +70,7 @@ func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 	first, last := entries[0], entries[len(entries)-1]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.raft == nil {
+	if t.raft == nil || first.Type == raft.LogConfiguration { // raft stores such an entry by itself
 		return false
 	}
 	for id, f := range t.peers {
@@ -98,6 +102,10 @@ func (t *Transport) sendAhead(id raft.ServerID, f *follower) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for len(f.queue) > 0 {
+		if f.queue[0].Index != f.matched.index+1 { // a snapshot has overtaken them; raft's receiver would store them behind it
+			f.queue, f.end = nil, 0
+			break
+		}
 		args := f.base
 		args.PrevLogEntry, args.PrevLogTerm = f.matched.index, f.matched.term
 		args.Entries, f.queue = f.queue, nil

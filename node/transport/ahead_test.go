@@ -3,6 +3,7 @@ package transport
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,8 +14,9 @@ type place struct{ term, commit uint64 }
 func (p place) CurrentTerm() uint64 { return p.term }
 func (p place) CommitIndex() uint64 { return p.commit }
 
-func (p place) State() raft.RaftState                      { return raft.Follower } // nobody is waited for
-func (p place) GetConfiguration() raft.ConfigurationFuture { return nil }
+func (p place) State() raft.RaftState                             { return raft.Leader }
+func (p place) LeaderWithID() (raft.ServerAddress, raft.ServerID) { return "", "" }
+func (p place) GetConfiguration() raft.ConfigurationFuture        { return new(office) }
 
 // logs gives entries of a term.
 func logs(term, first, last uint64) []*raft.Log {
@@ -83,10 +85,11 @@ func TestNothingGoesAheadToWhoIsNotInStep(t *testing.T) {
 	for name, entries := range map[string][]*raft.Log{
 		"entries are missing between": logs(3, 10, 10),
 		"another leader's entries":    logs(4, 9, 9),
+		"a change of the membership":  {{Index: 9, Term: 3, Type: raft.LogConfiguration}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, trans := newWire()
-			trans.Begin(place{term: 4})
+			trans.Begin(place{term: 3})
 			w.append(t, trans, 3, 6, 8, 6)
 			trans.Ahead(entries)
 			w.append(t, trans, 3, 8, 9, 6) // which is the next that comes
@@ -113,8 +116,8 @@ func TestWhomRaftAsksNothingIsLeftAlone(t *testing.T) {
 // What a leader of a later term has committed is another log's.
 func TestALaterTermsCommitIsNotSaidInAnEarlierOne(t *testing.T) {
 	w, trans := newWire()
-	trans.Begin(place{term: 5, commit: 9})
 	w.append(t, trans, 3, 6, 8, 6)
+	trans.Begin(place{term: 5, commit: 9})
 	trans.Ahead(logs(3, 9, 9))
 	if got, want := w.next(t), "term 3, after 8/3, 1 entries, committed 0"; got != want {
 		t.Errorf("it was sent %q, want %q", got, want)
@@ -147,4 +150,38 @@ func TestRaftSendsItselfWhatWentAheadInVain(t *testing.T) {
 	if r.asked != 3 {
 		t.Errorf("the follower was asked %d times, want three", r.asked)
 	}
+}
+
+// hesitant is a follower who takes entry 9 when he is told to.
+type hesitant struct {
+	*wire
+	proceed chan struct{}
+}
+
+func (h hesitant) Close() error { return nil }
+
+func (h hesitant) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if lastOf(args).index == 9 {
+		<-h.proceed
+	}
+	return h.wire.AppendEntries(id, target, args, resp)
+}
+
+func TestWhatASnapshotHasOvertakenDoesNotGoAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, trans := newWire()
+		defer trans.Close()
+		proceed := make(chan struct{})
+		trans.Wire = hesitant{w, proceed}
+		trans.Begin(place{term: 3})
+		w.append(t, trans, 3, 6, 8, 6)
+		trans.Ahead(logs(3, 9, 9))
+		synctest.Wait()
+		trans.Ahead(logs(3, 10, 10))
+		w.append(t, trans, 3, 50, 50, 50) // raft's first word behind the snapshot
+		close(proceed)
+		w.next(t)
+		synctest.Wait()
+		w.silent(t)
+	})
 }

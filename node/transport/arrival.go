@@ -48,12 +48,8 @@ func (t *Transport) Arriving() *Arrival {
 	return nil
 }
 
-// watchInstall gives a request for raft whose progress and outcome the member is told, if it is a snapshot.
-func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
-	args, ok := rpc.Command.(*raft.InstallSnapshotRequest)
-	if !ok {
-		return rpc
-	}
+// watchInstall gives a snapshot's request for raft, whose progress and outcome the member is told.
+func (t *Transport) watchInstall(rpc raft.RPC, args *raft.InstallSnapshotRequest) raft.RPC {
 	snapshot := &arriving{from: rpc.Reader, size: args.Size, told: &t.arriving}
 	sender, answered := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	go func() {
@@ -63,8 +59,7 @@ func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
 			if resp, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && resp.Success {
 				t.member.Installed(args.LastLogIndex, args.LastLogTerm)
 			}
-			// What is left would be taken for the next request. If the connection has failed, so will the answer.
-			_, _ = io.Copy(io.Discard, snapshot.from)
+			skip(snapshot.from)
 			sender <- answer
 		case <-t.ended:
 		}
@@ -72,3 +67,6 @@ func (t *Transport) watchInstall(rpc raft.RPC) raft.RPC {
 	rpc.Reader, rpc.RespChan = snapshot, answered
 	return rpc
 }
+
+// skip reads what is left of a snapshot, which would be taken for the next request. If the connection has failed, so will the answer.
+func skip(snapshot io.Reader) { _, _ = io.Copy(io.Discard, snapshot) }

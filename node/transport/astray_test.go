@@ -18,7 +18,9 @@ type stranger struct {
 }
 
 func (s *stranger) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	s.asked = append(s.asked, args.PrevLogEntry)
+	if len(args.Entries) > 0 {
+		s.asked = append(s.asked, args.PrevLogEntry)
+	}
 	*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: 1000, Success: args.PrevLogEntry <= s.common, NoRetryBackoff: true}
 	return nil
 }

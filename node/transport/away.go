@@ -60,6 +60,6 @@ func (t *Transport) setAway(f *follower, away bool) {
 // group.
 func (t *Transport) sendsTo(id raft.ServerID, term uint64) bool {
 	r := t.standpoint()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
+	return r != nil && !t.isDeposed(term) &&
 		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }

@@ -15,9 +15,10 @@ type office struct {
 	lost, alone atomic.Bool
 }
 
-func (o *office) CurrentTerm() uint64                        { return 3 }
-func (o *office) CommitIndex() uint64                        { return 0 }
-func (o *office) GetConfiguration() raft.ConfigurationFuture { return o }
+func (o *office) CurrentTerm() uint64                               { return 3 }
+func (o *office) CommitIndex() uint64                               { return 0 }
+func (o *office) LeaderWithID() (raft.ServerAddress, raft.ServerID) { return "", "" }
+func (o *office) GetConfiguration() raft.ConfigurationFuture        { return o }
 
 func (o *office) State() raft.RaftState {
 	if o.lost.Load() {
@@ -97,5 +98,23 @@ func TestRaftHearsOfAnAbsenceWhenItIsOver(t *testing.T) {
 				t.Errorf("the entries were sent %d times", n)
 			}
 		})
+	}
+}
+
+// raft's goroutines for the followers outlive the term, and read what the successor has written.
+func TestAFormerLeaderSendsNothing(t *testing.T) {
+	steppedDown := new(office)
+	steppedDown.lost.Store(true)
+	for name, now := range map[string]standpoint{"who has stepped down": steppedDown, "who leads again": place{term: 5}} {
+		w, trans := newWire()
+		trans.Begin(now)
+		var appended, beaten raft.AppendEntriesResponse
+		var installed raft.InstallSnapshotResponse
+		must(t, trans.AppendEntries("f", "f@host:1", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 6, Entries: logs(4, 7, 8)}, &appended))
+		must(t, trans.AppendEntries("f", "f@host:1", &raft.AppendEntriesRequest{Term: 3}, &beaten))
+		must(t, trans.InstallSnapshot("f", "f@host:1", &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: 8, LastLogTerm: 4}, &installed, nil))
+		if len(w.sent) > 0 || min(appended.Term, beaten.Term, installed.Term) <= 3 {
+			t.Errorf("one %s has sent %d requests; raft is told %+v, %+v and %+v", name, len(w.sent), appended, beaten, installed)
+		}
 	}
 }

@@ -12,6 +12,9 @@ import (
 // raft must name the term of that entry, and knows it only until the next checkpoint: whose
 // table took longer to arrive was sent the next one.
 //
+// A follower's raft knows that term only while the log is empty. After that it refuses whatever comes right behind
+// the table, such as a new leader's entry in the place of its first.
+//
 // So the log shows a stand-in for that entry, of which raft may use the index and the term.
 
 // standIn is the type of such an entry: none of raft's.
@@ -20,14 +23,20 @@ const standIn raft.LogType = 0xff
 // errStandIn has raft try again. Then it does not find the entry before, and sends the table.
 var errStandIn = errors.New("the log does not reach back to what the follower needs")
 
-// StandIn gives something for the last entry of a snapshot that this leader has sent, if it has
-// sent one of that index. It is for the entry just before the log's first.
+// StandIn gives something for the last entry of this member's checkpoint, or of a snapshot that this leader has
+// sent, if there is one of that index. It is for the entry just before the log's first.
 func (t *Transport) StandIn(index uint64) (_ raft.Log, ok bool) {
+	if index <= 1 { // entry 1 has none before it that raft could miss
+		return raft.Log{}, false
+	}
+	if last, term := t.member.Checkpoint(); last == index {
+		return raft.Log{Index: index, Term: term, Type: standIn}, true
+	}
 	peers := t.led()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, f := range peers {
-		if f.snapshot.index == index && index > 1 { // entry 1 has none before it that raft could miss
+		if f.snapshot.index == index {
 			return raft.Log{Index: index, Term: f.snapshot.term, Type: standIn}, true
 		}
 	}

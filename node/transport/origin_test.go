@@ -15,7 +15,7 @@ func (*taker) InstallSnapshot(_ raft.ServerID, _ raft.ServerAddress, args *raft.
 	return nil
 }
 
-func TestAStandInIsALeadersAndIsNeverSent(t *testing.T) {
+func TestAStandInIsOfATablesLastEntryAndIsNeverSent(t *testing.T) {
 	f, o := &taker{}, &office{}
 	f.back.Store(true)
 	trans := New(willing(), f)
@@ -39,6 +39,10 @@ func TestAStandInIsALeadersAndIsNeverSent(t *testing.T) {
 
 	o.lost.Store(true)
 	if _, ok := trans.StandIn(8); ok {
-		t.Error("a follower has one, and would compare a leader's log with it")
+		t.Error("a follower has one for what it once sent, and would compare a leader's log with it")
+	}
+	trans.member.Checkpoint = func() (_, _ uint64) { return 8, 1 }
+	if standIn, ok := trans.StandIn(8); !ok || standIn.Term != 1 {
+		t.Errorf("for the last entry of its own table: %+v, %v", standIn, ok)
 	}
 }

@@ -59,10 +59,14 @@ func (r *receiver) run() {
 		}
 		select {
 		case rpc := <-r.Wire.Consumer():
-			if args, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+			switch args := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest:
 				r.receive(rpc, args)
-			} else {
-				r.pass(r.watchInstall(rpc))
+			case *raft.InstallSnapshotRequest:
+				r.install(rpc, args)
+			default:
+				r.introduce(args)
+				r.pass(rpc)
 			}
 		case args := <-r.beats:
 			r.notify(args)
@@ -81,6 +85,8 @@ func (r *receiver) run() {
 func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
 	r.hear()
 	r.leaderCommit.Store(args.LeaderCommitIndex)
+	// raft limits it by the end of its log, where another leader's entries may be, and would carry those out.
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastOf(args).index)
 	entries, takes := len(args.Entries) > 0, r.member.Takes()
 	if entries {
 		r.giveUp() // nobody waits for an answer to the one before
@@ -97,6 +103,18 @@ func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
 	default:
 		r.passUpTo(rpc, takes)
 	}
+}
+
+// install takes a snapshot in, unless the member has all that is in it: see already.go.
+func (r *receiver) install(rpc raft.RPC, args *raft.InstallSnapshotRequest) {
+	if !r.accepts(askFor(args)) {
+		r.pass(r.watchInstall(rpc, args))
+		return
+	}
+	go func() {
+		skip(rpc.Reader)
+		rpc.Respond(asInstalled(args), nil)
+	}()
 }
 
 // goOn tells raft as much of what is owed as the member takes, and ends the wait of a
@@ -123,9 +141,9 @@ func (r *receiver) goOn() {
 func (r *receiver) passUpTo(rpc raft.RPC, takes uint64) {
 	args := *rpc.Command.(*raft.AppendEntriesRequest)
 	if r.held == nil {
-		behind, last := args, lastOf(&args)
-		behind.PrevLogEntry, behind.PrevLogTerm = last.index, last.term
-		r.owed = newsIn(&behind, committedBefore(&behind))
+		last := lastOf(&args)
+		r.owed = newsIn(&args, args.LeaderCommitIndex)
+		r.owed.PrevLogEntry, r.owed.PrevLogTerm = last.index, last.term
 	}
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, takes)
 	rpc.Command = &args

@@ -198,3 +198,15 @@ func TestAFollowerThatIsBehindDoesNotKeepItsLeaderAlive(t *testing.T) {
 		b.is(100, 0)
 	})
 }
+
+// A new leader's first request may have no entries, and be put together when his first one is committed.
+func TestAFollowerCarriesOutNothingBeyondWhatARequestVouchesFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoter(t)
+		v.takes("a", 2, position{1, 1}, logs(2, 2, 5), 0)
+		v.takes("b", 3, position{3, 2}, nil, 5)
+		if got := v.raft.AppliedIndex(); got != 3 {
+			t.Errorf("it has carried out entries up to %d; those behind 3 are a former leader's", got)
+		}
+	})
+}

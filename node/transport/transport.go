@@ -61,6 +61,8 @@ type Member struct {
 	Overtake func(term, end uint64) bool
 	// Installed is told of a snapshot that raft has taken over, before the sender is.
 	Installed func(index, term uint64)
+	// Checkpoint is the last entry of the table on the member's disk.
+	Checkpoint func() (index, term uint64)
 	// Following gives entries of the member's log that come right after some which are about to be sent, and may go with them.
 	Following func(sent []*raft.Log) []*raft.Log
 	// Takes is the last entry that the member's state machine may be given now, while it follows. It is
@@ -70,6 +72,8 @@ type Member struct {
 	Applied <-chan struct{}
 	// Silence is longer than the time between two heartbeats, and shorter than that until an election.
 	Silence time.Duration
+	// Absence is after how long without a word a leader counts as gone: raft's HeartbeatTimeout.
+	Absence time.Duration
 }
 
 // Wire is what raft asks of a *raft.NetworkTransport.
@@ -151,6 +155,10 @@ func (t *Transport) hasEnded() bool {
 
 // AppendEntries is part of raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.isDeposed(args.Term) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term + 1}
+		return nil
+	}
 	if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat
 		_, err := t.ask(id, target, args, resp)
 		return err
@@ -180,27 +188,47 @@ func (t *Transport) append(id raft.ServerID, f *follower, args *raft.AppendEntri
 		*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, LastLog: last, Success: true}
 		return nil
 	}
-	taken, err := t.exchange(id, f, t.longer(id, f, args), resp)
+	taken, err := t.deliver(id, f, t.longer(id, f, args), resp)
 	t.release(id, f, taken, last)
 	return err
 }
 
 // InstallSnapshot is part of raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.isDeposed(args.Term) {
+		*resp = raft.InstallSnapshotResponse{Term: args.Term + 1}
+		return nil
+	}
 	f := t.follower(id, target, args.RPCHeader, args.Term)
-	if t.holdsBack(&f.conflict, args) {
+	has, err := t.ask(id, target, askFor(args), new(raft.AppendEntriesResponse))
+	if err != nil {
+		return t.onceBack(id, target, f, err)
+	}
+	if !has && t.holdsBack(&f.conflict, args) {
 		return errOvertaking
 	}
 	t.mu.Lock()
 	f.snapshot = position{args.LastLogIndex, args.LastLogTerm}
 	t.mu.Unlock()
-	if err := t.Wire.InstallSnapshot(id, target, args, resp, data); err != nil {
+	if has {
+		*resp = *asInstalled(args)
+	} else if err := t.Wire.InstallSnapshot(id, target, args, resp, data); err != nil {
 		return t.onceBack(id, target, f, err)
 	}
 	if resp.Success {
-		f.conflict = conflict{}
+		t.mu.Lock()
+		f.claimed, f.conflict = args.LastLogIndex, conflict{}
+		t.mu.Unlock()
 	}
 	return nil
+}
+
+// isDeposed says whether this member has ceased to lead in the term of a request. raft does not wait for the
+// goroutines that send them: one that is late reads the successor's entries and commit index, and sends them as
+// its own; and heartbeats go on for as long as a snapshot does. An answer with a later term ends that.
+func (t *Transport) isDeposed(term uint64) bool {
+	r := t.standpoint()
+	return r != nil && (r.State() != raft.Leader || r.CurrentTerm() != term)
 }
 
 // ask sends a request, and says whether the member has taken it from a leader
@@ -260,6 +288,16 @@ func (t *Transport) Acked(id raft.ServerID, term uint64) uint64 {
 	defer t.mu.Unlock()
 	if f := t.peers[id]; f != nil && f.base.Term == term {
 		return f.matched.index
+	}
+	return 0
+}
+
+// Counted is Acked, as far as raft has heard of it.
+func (t *Transport) Counted(id raft.ServerID, term uint64) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.peers[id]; f != nil && f.base.Term == term {
+		return f.claimed
 	}
 	return 0
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -17,6 +18,8 @@ import (
 
 // overtakeMost is how many empty entries a leader writes to get beyond a follower.
 const overtakeMost = 1024
+
+var errAstrayNeeded = errors.New("if it stays so after a restore that was interrupted, start the members that are away, or go on from this one with parlor recover")
 
 // follows says whether another member has taken something of this leader's log in its
 // present term. Before that, an index may mean something else there than here.
@@ -42,7 +45,12 @@ func (n *Node) overtake(term, end uint64) bool {
 		}
 		return true
 	}
-	if !until(func() bool { return n.lead.term.Load() == term }) {
+	began, inOffice := time.Now(), func() bool { return n.lead.term.Load() == term }
+	if !until(func() bool { return inOffice() || time.Since(began) > n.opt.Timing.Election }) {
+		return false
+	}
+	if !inOffice() { // the group waits meanwhile, and that member may just have many entries of its own
+		n.complaining("a member's log cannot be continued so far, and there is no majority without it", errAstrayNeeded)
 		return false
 	}
 	least := n.lead.barrier.Load()

@@ -264,3 +264,20 @@ func TestAMemberThatIsFarAheadByARestoreIsNotReadFromAndComesBack(t *testing.T) 
 	b.again(b.astray[0])
 	b.allHave("later")
 }
+
+// Only a majority without it can bring back a member that is astray.
+func TestTheOperatorRecoversWhenAMemberThatIsAstrayIsNeeded(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	b := formBrokenRestore(t, 3, func(*Options) {})
+	b.giveUp(b.backupOfX())
+	left, astray := b.leader(), b.members[b.astray[0]]
+	dir := b.members[left].opt.Dir
+	b.kill(3 - left - b.astray[0])
+	b.kill(left)
+	b.island.lose(0, 0)
+	_, err := b.recoverAlone(dir, astray.NodeID())
+	must(t, err)
+	b.members = []*Node{b.start(dir), astray}
+	b.allHave("later")
+}

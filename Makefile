@@ -98,6 +98,10 @@ powercut: build ## all power is cut, on disks that forget what was not synced: i
 chaos: ## MINUTES=5 of nodes killed, paused and cut off, disks full and clocks set under load; what clients saw is checked (SEED=… repeats, Linux)
 	go -C testdata/chaos run . -source $(CURDIR) -minutes $(or $(MINUTES),5) $(if $(SEED),-seed $(SEED)) $(if $(OUT),-out $(abspath $(OUT)))
 
+simulation: ## RUNS=10000 groups of raft and its transport in virtual time, then whole members for MINUTES=5: requests are lost, late and repeated
+	PARLOR_SIMULATION=$(or $(RUNS),10000) go test ./node/transport/simulation -count=1 -timeout 0 -v
+	PARLOR_STORM=$(or $(MINUTES),5)m go test ./node -run 'WeatherAStorm$$' -count=1 -timeout 0 -v
+
 mixed: ## upgrades under load, in every order, with steps back: from the commit in cmd/parlor/testdata/previous, and to the next level
 	PARLOR_MIXED=1 go test ./cmd/parlor -run 'TestMixedVersions$$' -count=1 -timeout 60m -v
 
@@ -107,5 +111,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos damage stalls large huge huge-group crowded slow-disks tight strangers large-keys mixed failover
+.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls large huge huge-group crowded slow-disks tight strangers large-keys mixed failover
 .DEFAULT_GOAL := help

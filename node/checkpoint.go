@@ -110,6 +110,6 @@ const logEntryMost = 512 << 10
 
 // logLeast is more entries than a follower may have without raft knowing: those
 // of a request whose answer was lost, or what it was sent ahead. If fewer were
-// kept, it would soon be sent a snapshot that ends before its log does (see
-// raftfsm.LogBeside). A request is made longer only as far as more is kept (following.go).
+// kept, it could not tell that it has them when they come again. A request is made longer
+// only as far as more is kept (following.go).
 func (l Limits) logLeast() uint64 { return uint64(2 * max(l.appendMost, transport.AheadLimit)) }

@@ -112,8 +112,7 @@ func contradicts(logs raft.LogStore, at storage.Meta) (bool, error) {
 // stands for election with entries that it lacks, takes further ones behind the
 // hole, or panics. So the process ends instead of removing them. At the next
 // start Reconcile keeps what continues the table, and removes what contradicts
-// it. A leader that keeps enough of its log sends no such snapshot, least of all
-// one that ends before the member's log begins.
+// it. The transport passes on no snapshot that the log continues.
 type LogBeside struct {
 	*LogStore
 	db *storage.DB

@@ -47,6 +47,8 @@ var mayImport = map[string][]string{
 	"node/doctor":      {"metric/memory"},
 	"node/server":      {"node", "node/fault", "node/folder", "node/stopped", "storage", "node/doctor", "crowd", "api", "resp", "pipeline", "pipeline/webhook", "core", "web", "storage/keyspace", "storage/command", "storage/redis"},
 	"cmd/parlor":       {"metric/memory", "node", "node/fault", "node/folder", "node/staging", "node/stopped", "node/doctor", "node/server"},
+
+	"node/transport/simulation": {}, // has tests only
 }
 
 // keptBy is which libraries only some packages may know.

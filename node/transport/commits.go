@@ -10,8 +10,8 @@ import "github.com/hashicorp/raft"
 // What is sent is what raft would send then: an append without entries, after
 // the last entry that the follower has taken from this leader in this term.
 // That entry is in both logs, and so is all before it. The commit index in it
-// is never above that entry: raft's receiver limits it only by the end of its
-// log, which another leader may have written. So whenever it arrives, late or
+// is never above that entry: what the follower's log has behind
+// it another leader may have written. So whenever it arrives, late or
 // after others, it says nothing wrong: in another term it is refused, and a
 // commit index that is not news changes nothing. A leader that has lost its
 // office unawares only repeats what was true.

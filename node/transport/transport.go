@@ -6,7 +6,8 @@
 // followers hear at once what is committed (commits.go), but no faster than they can carry it out
 // (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go),
 // slow lines (renewed.go) and long ones (longer.go), a leader knows until when it has led for sure (standing.go), a follower that has
-// the table from which the log begins needs no other (origin.go), and one that has nothing in common with the leader is brought back (astray.go).
+// the table from which the log begins needs no other (origin.go), one that has nothing in common with the leader is brought back (astray.go),
+// requests may come twice (already.go), and any majority elects a leader (votes.go). Package simulation tries all of that together.
 package transport
 
 import (

@@ -1,0 +1,164 @@
+package simulation
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// storms is how many a group goes through, each with this many blows.
+	storms, blows = 4, 12
+	// underWay is how many entries a leader writes before the first of them is committed.
+	underWay = 70
+	// patience is how long a group may need to come to itself.
+	patience = 90 * time.Second
+)
+
+// PARLOR_SIMULATION is how many groups are run.
+func TestGroupsLoseNothingAndGoOn(t *testing.T) {
+	runs, err := strconv.Atoi(cmp.Or(os.Getenv("PARLOR_SIMULATION"), "20"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var leaders, entries int
+	for range runs {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(shape{
+				size: pick(3, 3, 5), appendMost: pick(1, 2, 8), trailing: pick[uint64](16, 32, 1000),
+				changing: chance(0.3), restoring: chance(0.3),
+			})
+			g.employ()
+			for i := 0; i < storms && g.history.violated() == ""; i++ {
+				g.storm()
+				g.calm()
+			}
+			g.close()
+			if v := g.history.violated(); v != "" {
+				t.Fatalf("%+v: %s", g.shape, v)
+			}
+			leaders, entries = leaders+len(g.history.leaders), entries+len(g.history.states)
+		})
+	}
+	t.Logf("%d groups have had %d leaders and committed %d entries", runs, leaders, entries)
+}
+
+// employ has the members write, read and take checkpoints until the run is over.
+func (g *group) employ() {
+	every := func(about time.Duration, do func(*process)) {
+		g.work.Go(func() {
+			for ; !g.over.Load(); time.Sleep(rand.N(2 * about)) {
+				for _, p := range g.processes() {
+					go do(p)
+				}
+			}
+		})
+	}
+	every(pick(200*time.Millisecond, time.Second), func(p *process) {
+		for n := pick(1, 1, 2, 6); n > 0 && p.raft.State() == raft.Leader && p.raft.LastIndex() < p.raft.CommitIndex()+underWay; n-- {
+			p.propose()
+			time.Sleep(rand.N(p.weather().sync))
+		}
+	})
+	every(time.Second, (*process).tellCommit)
+	every(time.Second, (*process).read)
+	every(3*time.Second, (*process).govern)
+	every(pick(time.Second, 5*time.Second), func(p *process) {
+		if p.weather() != fine && chance(0.5) {
+			p.raft.Snapshot()
+		}
+	})
+}
+
+// storm has some kinds of trouble and lacks others, which would hide what these lead to (Groce et al., "Swarm Testing").
+func (g *group) storm() {
+	w := &weather{
+		line: pick(time.Millisecond, 30*time.Millisecond), sync: pick(time.Millisecond, 30*time.Millisecond), refusing: chance(0.5),
+		late: pick(0, 0.02, 0.2), broken: pick(0, 0.02, 0.3), dawdle: pick(0, 0.003, 0.03), crash: pick(0, 0.03, 0.3),
+	}
+	g.history.note("the weather is %+v", *w)
+	g.weather.Store(w)
+	for range blows {
+		if all := g.processes(); len(all) > 0 {
+			victim := pick(all...)
+			if leader := g.leader(); leader != nil && chance(0.5) {
+				victim = leader
+			}
+			g.blow(victim, pick(g.members...).id)
+		}
+		time.Sleep(rand.N(pick(time.Second, 6*time.Second)))
+	}
+}
+
+func (g *group) blow(p *process, other raft.ServerID) {
+	switch rand.N(10) {
+	case 0:
+		p.end("it is killed")
+	case 1:
+		p.stillUntil.Store(time.Now().Add(rand.N(5 * time.Second)).UnixNano())
+	case 2:
+		g.part(p.id)
+	case 3:
+		g.part(p.id, other)
+	case 4:
+		g.rewire(func(_, _ raft.ServerID) bool { return chance(0.3) })
+	case 5, 6:
+		g.part()
+	default: // as one does who is handed the leadership, or whose leader refuses connections
+		go p.wire.TimeoutNow(other, "", &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, new(raft.TimeoutNowResponse))
+	}
+	if g.changing && other != p.id && chance(0.5) { // a leader hands over first
+		p.raft.DemoteVoter(other, 0, time.Second)
+	}
+	if g.restoring && chance(0.3) {
+		go p.restore()
+	}
+}
+
+// part cuts the lines between some members and the rest, and mends all others.
+func (g *group) part(some ...raft.ServerID) {
+	g.rewire(func(from, to raft.ServerID) bool { return slices.Contains(some, from) != slices.Contains(some, to) })
+}
+
+// calm checks that any majority goes on once it is left in peace.
+func (g *group) calm() {
+	var away []raft.ServerID
+	for len(away) < g.size/2 && chance(0.8) {
+		away = append(away, pick(g.members...).id)
+	}
+	g.history.note("the weather is fine")
+	g.weather.Store(fine)
+	g.part(away...)
+	before := g.history.lastCommitted()
+	lags := func(m *member) bool {
+		p := m.running.Load()
+		return !slices.Contains(away, m.id) && (p == nil || p.state().Restored || p.state().Index <= before.index+3)
+	}
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(time.Second) {
+		if !slices.ContainsFunc(g.members, lags) || !g.history.canSpare(away) {
+			return
+		}
+	}
+	if g.history.canSpare(slices.Concat(away, g.astray())) {
+		g.history.violate("no progress: not all have come beyond %v, without %v", before, away)
+	}
+}
+
+// astray are those with the table of a restore that the leader has not. They are of no help: only a
+// majority without them brings them back (transport/astray.go).
+func (g *group) astray() (ids []raft.ServerID) {
+	leader := g.leader()
+	for _, p := range g.processes() {
+		if leader != nil && p.state().Restored && p.state() != leader.state() {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}

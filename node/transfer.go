@@ -26,7 +26,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	if to == n.id.NodeID {
 		return nil
 	}
-	for tries := 1; ; {
+	for tries, began := 1, time.Now(); ; {
 		err := n.offer(ctx, to)
 		switch e := (*fault.Error)(nil); {
 		case err == nil || to == "" && n.raft.State() != raft.Leader: // it has gone, perhaps to another one
@@ -35,7 +35,8 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 			return errNotLeader
 		case errors.As(err, &e):
 			return e
-		case errors.Is(err, raft.ErrLeadershipTransferInProgress): // an earlier one has failed, and raft is about to notice
+		case errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Since(began) < n.opt.Timing.Propose:
+			// An earlier one has failed, and raft is about to notice. If it never does, writeBarrier needs its turn.
 		case tries < transferTries:
 			tries++ // the heir is busy
 		default:

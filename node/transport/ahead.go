@@ -70,7 +70,7 @@ func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 	first, last := entries[0], entries[len(entries)-1]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.raft == nil || first.Type == raft.LogConfiguration { // raft stores such an entry by itself
+	if t.raft == nil || first.Type == raft.LogConfiguration { // such an entry comes alone
 		return false
 	}
 	for id, f := range t.peers {

@@ -146,6 +146,7 @@ type batcher struct {
 
 	writeNothing func() raft.ApplyFuture // see Node.writeNothing
 
+	held     chan struct{} // capacity 1, full: no entry may go on its way
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
 	entries  stopwatch     // until they have landed
@@ -172,7 +173,13 @@ func (b *batcher) run(ctx context.Context) error {
 			return err
 		}
 		items, copies := scratch.items, scratch.load.copies
+		select {
+		case b.held <- struct{}{}:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 		b.underWay.Add(int64(items))
+		b.release()
 		started, before := time.Now(), b.rows.Written()
 		b.entries.begin(1)
 		b.bytes.Add(uint64(len(entry)))
@@ -202,6 +209,21 @@ func (b *batcher) run(ctx context.Context) error {
 		}()
 	}
 }
+
+// hold lets no more entries go on their way until release. It fails if somebody else does so.
+func (b *batcher) hold() (ok bool) {
+	select {
+	case b.held <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *batcher) release() { <-b.held }
+
+// idle says whether all entries were carried out here, or refused.
+func (b *batcher) idle() bool { return b.underWay.Load() == 0 }
 
 // pad writes the empty entries that one of so many bytes comes behind: for its own size (see logEntryMost), and for
 // the memory that those before it have taken, so that a follower is not given several such at a time (see

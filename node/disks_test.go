@@ -87,7 +87,7 @@ func (g *group) others(m *Node) []*Node {
 	return others
 }
 
-// transport.InStep waits until the others get what the leader writes next before its disk has
+// inStep waits until the others get what the leader writes next before its disk has
 // it: raft has heard from all of them that they have what it wrote last.
 func (g *group) inStep(leader *Node) {
 	g.t.Helper()

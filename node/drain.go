@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,19 +16,20 @@ import (
 
 // drainMember is done by the leader.
 func (n *Node) drainMember(ctx context.Context, id string, _ bool) error {
-	if !n.isMarked(drainingKey, id) {
-		if !n.anotherCouldLead(ctx, id) {
+	err := n.changeMember(ctx, id, func(office context.Context, _ raft.Server) error {
+		if n.isMarked(drainingKey, id) {
+			return nil
+		}
+		if !n.anotherCouldLead(office, id) {
 			return fault.New(fault.Quorum, "no other member that is not drained itself answers: nobody could take its place")
 		}
-		if err := n.write(ctx, n.mark(drainingKey, id)); err != nil {
-			return err
-		}
-	}
-	if id != n.id.NodeID {
-		return nil
+		return n.write(office, n.mark(drainingKey, id))
+	})
+	if err != nil || id != n.id.NodeID {
+		return err
 	}
 	// Not done before somebody else leads: the operator is about to stop this member.
-	err := n.stepAside(ctx)
+	err = n.stepAside(ctx)
 	if e := (*fault.Error)(nil); errors.As(err, &e) {
 		return fault.New(e.Code, "the member is drained, but still leads: "+e.Message+". It hands over as soon as it can: "+
 			"drain it again to see whether it has, or take it back with `parlor cluster resume`")
@@ -38,17 +38,11 @@ func (n *Node) drainMember(ctx context.Context, id string, _ bool) error {
 }
 
 func (n *Node) anotherCouldLead(ctx context.Context, id string) bool {
-	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != id }) {
-		return false
-	}
-	if id == n.id.NodeID {
-		_, err := n.heir(ctx, "")
-		return err == nil
-	}
-	if !n.isMarked(drainingKey, n.id.NodeID) {
+	another := func(other string) bool { return other != id && !n.isMarked(drainingKey, other) }
+	if another(n.id.NodeID) {
 		return true
 	}
-	_, err := n.heir(ctx, "")
+	_, err := n.ablest(ctx, another)
 	return err == nil
 }
 

@@ -134,11 +134,7 @@ func (n *Node) looksGone(ctx context.Context, args goneArgs) goneAnswer {
 
 // stand begins an election at once.
 func (n *Node) stand() {
-	id, addr := raft.ServerID(n.id.NodeID), raft.ServerAddress(n.id.Cluster)
-	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(addr),
-	}}
-	if err := n.trans.TimeoutNow(id, addr, req, &raft.TimeoutNowResponse{}); err != nil {
+	if err := n.askToStand(raft.Server{ID: raft.ServerID(n.id.NodeID), Address: raft.ServerAddress(n.id.Cluster)}); err != nil {
 		n.log.Debug("the election waits for its time", "err", err)
 	}
 }

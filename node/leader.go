@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/raftfsm"
@@ -83,6 +81,16 @@ func (l *leadership) begin(term, barrier uint64) {
 	}
 }
 
+// context ends with the present reign; nil if there is none.
+func (l *leadership) context() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reign == nil {
+		return nil
+	}
+	return l.reign.ctx
+}
+
 // end stops the duties; it does not wait for them.
 func (l *leadership) end() {
 	l.mu.Lock()
@@ -142,41 +150,21 @@ func (n *Node) followLeadership(stop <-chan struct{}) {
 // entry also sets the group's clock.
 func (n *Node) takeOffice(term uint64) {
 	n.takeUpTime(term)
-	barrier, err := n.writeBarrier()
-	if err != nil {
+	first := n.writeNothing()
+	if err := n.await(first); err != nil {
 		n.log.Info("lost the leadership before it began", "term", term, "err", err)
 		return
 	}
 	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 		return
 	}
+	barrier := first.Index()
 	n.log.Info("leading the group", "term", term, "index", barrier)
 	n.metrics.elected.Inc()
 	n.lead.begin(term, barrier)
 	n.trans.Commit(barrier, term)
 	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 		n.lead.endIn(term) // it was lost between the look and the beginning
-	}
-}
-
-// writeBarrier gives the index of this leader's first entry. raft takes none while it hands over, which may come
-// to nothing. And it may believe for ever that it does so, if it was deposed in the middle (hashicorp/raft#696).
-func (n *Node) writeBarrier() (uint64, error) {
-	for tries := 0; ; tries++ {
-		future := n.writeNothing()
-		switch err := n.await(future); {
-		case err == nil:
-			return future.Index(), nil
-		case !errors.Is(err, raft.ErrLeadershipTransferInProgress):
-			return 0, err
-		case tries == 0:
-			n.transferring.Lock() // no other one begins
-			defer n.transferring.Unlock()
-		case tries > int(n.opt.Timing.Propose/routeBackoff):
-			n.opt.Fatal(errors.New("a hand-over of the leadership has never ended, and this node can take no writes: start it again, nothing is lost"))
-			return 0, err
-		}
-		time.Sleep(routeBackoff)
 	}
 }
 

@@ -97,11 +97,9 @@ func (n *Node) Upgrade(ctx context.Context) Upgrade {
 	return u
 }
 
-// finalize raises the group's level to the highest that there is. The leader
-// does it. If the group is there already, nothing is to be done.
-func (n *Node) finalize(ctx context.Context, _ string, _ bool) error {
-	n.changing.Lock() // nobody joins meanwhile
-	defer n.changing.Unlock()
+// finalize raises the group's level to the highest that there is. It is a change, so that
+// nobody joins meanwhile. If the group is there already, nothing is to be done.
+func (n *Node) finalize(ctx context.Context) error {
 	u := n.Upgrade(ctx)
 	switch {
 	case u.Newest == u.Level:

@@ -256,10 +256,12 @@ func (n *Node) answerAnnounce(ctx context.Context, peer string, body []byte) (an
 }
 
 // admit brings the raft configuration and the member list up to date with
-// what a member says of itself. The leader does it, one change at a time.
+// what a member says of itself. The leader does it.
 func (n *Node) admit(ctx context.Context, info memberInfo) error {
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	return n.change(ctx, func(office context.Context) error { return n.record(office, info) })
+}
+
+func (n *Node) record(ctx context.Context, info memberInfo) error {
 	if n.isRemoved(info.ID) {
 		return errRemoved(info.ID)
 	}
@@ -301,11 +303,19 @@ func (n *Node) governing(ctx context.Context) {
 	caughtUp := map[raft.ServerID]time.Time{} // since when
 	for {
 		for _, s := range n.servers() {
-			switch {
-			case n.isRemoved(string(s.ID)) && string(s.ID) != n.id.NodeID:
-				n.dropServer(s.ID)
-			case s.Suffrage != raft.Voter && !n.isMarked(learnersKey, string(s.ID)):
-				n.considerVote(ctx, s, caughtUp)
+			var err error
+			switch id := string(s.ID); {
+			case n.isRemoved(id) && id != n.id.NodeID:
+				err = n.changeMember(ctx, id, n.drop)
+			case s.Suffrage == raft.Voter || n.isMarked(learnersKey, id) || n.caughtUp(ctx, id) != nil:
+				delete(caughtUp, s.ID)
+			case caughtUp[s.ID].IsZero():
+				caughtUp[s.ID] = time.Now()
+			case time.Since(caughtUp[s.ID]) >= n.opt.Timing.Stable:
+				err = n.changeMember(ctx, id, n.giveVote)
+			}
+			if err != nil && !errors.Is(err, errNotLeader) && n.isMember(string(s.ID)) {
+				n.log.Warn("changing the group", "member", s.ID, "err", err)
 			}
 		}
 		select {
@@ -313,42 +323,6 @@ func (n *Node) governing(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-func (n *Node) considerVote(ctx context.Context, s raft.Server, caughtUp map[raft.ServerID]time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var st memberState
-	last := n.raft.LastIndex() // before asking: it must be up to this
-	err := n.calls.call(ctx, string(s.ID), callState, nil, &st)
-	if err != nil || st.LastIndex+promoteLag < last || st.Applied+promoteLag < last {
-		delete(caughtUp, s.ID)
-		return
-	}
-	since, ok := caughtUp[s.ID]
-	if !ok {
-		caughtUp[s.ID] = time.Now()
-		return
-	}
-	if time.Since(since) < n.opt.Timing.Stable {
-		return
-	}
-	n.changing.Lock()
-	defer n.changing.Unlock()
-	if err := n.await(n.raft.AddVoter(s.ID, s.Address, 0, changeTimeout)); err != nil {
-		n.log.Warn("giving a new member its vote", "member", s.ID, "err", err)
-		return
-	}
-	delete(caughtUp, s.ID)
-	n.log.Info("a new member has caught up and votes now", "member", s.ID)
-}
-
-func (n *Node) dropServer(id raft.ServerID) {
-	n.changing.Lock()
-	defer n.changing.Unlock()
-	if err := n.await(n.raft.RemoveServer(id, 0, changeTimeout)); err != nil {
-		n.log.Warn("taking a removed member out of the group", "member", id, "err", err)
 	}
 }
 

@@ -146,9 +146,10 @@ func TestALeadershipThatMovesMeanwhileIsHandedOverAllTheSame(t *testing.T) {
 		if round%2 == 1 {
 			wanted = ""
 		}
-		first := leader.raft.LeadershipTransferToServer(raft.ServerID(other.NodeID()), raft.ServerAddress(other.Cluster()))
+		first := make(chan error, 1)
+		go func() { first <- leader.transfer(t.Context(), other.NodeID()) }()
 		must(t, leader.TransferLeader(t.Context(), wanted))
-		_ = first.Error()
+		<-first
 	}
 }
 

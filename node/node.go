@@ -92,7 +92,7 @@ type Node struct {
 	levelSeen        atomic.Int64         // the feature level that is, or is about to be, in the data folder
 	keeping          sync.Mutex           // guards kept
 	kept             folder.Identity      // as it is in the data folder
-	changing         sync.Mutex           // one change of the membership at a time
+	changing         sync.Mutex           // change.go
 	restoring        sync.Mutex           // one restore at a time
 	renewing         sync.Mutex           // one change of the credentials at a time
 	rotation         sync.Mutex           // one step of replacing the authority at a time
@@ -274,7 +274,8 @@ func (n *Node) start(ctx context.Context) error {
 	n.book.Follow(n.configuredAt)
 	n.batcher = &batcher{
 		raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics,
-		outrun: func() bool { return n.db.Outrun(0) }, rows: n.fsm, writeNothing: n.writeNothing, landed: make(chan struct{}, 1),
+		outrun: func() bool { return n.db.Outrun(0) }, rows: n.fsm, writeNothing: n.writeNothing,
+		held: make(chan struct{}, 1), landed: make(chan struct{}, 1),
 	}
 	n.news = commitNews{tell: n.tellCommit}
 	n.gauges(n.opt.Metrics)

@@ -16,7 +16,7 @@ import (
 
 // Operation is something that an operator wants done with the group. It can be
 // asked of any member; the leader carries it out. What it refuses changes
-// nothing; a drain that is only half done says so.
+// nothing; a drain or a removal that is only half done says so.
 type Operation struct {
 	Do string `json:"do"` // one of the Do… constants
 	// Member that it is about: node id, the beginning of one that is clear,
@@ -126,7 +126,7 @@ func (n *Node) operate(ctx context.Context, op Operation) error {
 		DoTransfer: func(ctx context.Context, id string, _ bool) error { return n.transfer(ctx, id) },
 		DoDrain:    n.drainMember,
 		DoResume:   n.resumeMember,
-		DoFinalize: n.finalize,
+		DoFinalize: func(ctx context.Context, _ string, _ bool) error { return n.change(ctx, n.finalize) },
 	}[op.Do]
 	switch {
 	case do == nil:
@@ -134,11 +134,7 @@ func (n *Node) operate(ctx context.Context, op Operation) error {
 	case id == "" && op.Do != DoTransfer && op.Do != DoFinalize:
 		return fault.New(fault.Invalid, op.Do+" needs a member")
 	}
-	err := do(ctx, id, op.Force)
-	if leadershipMoved(err) {
-		return errNotLeader
-	}
-	return err
+	return do(ctx, id, op.Force)
 }
 
 // resolve finds the member that an operator means.
@@ -160,22 +156,24 @@ func (n *Node) resolve(member string) (id string, err error) {
 		return found[0], nil
 	case 0:
 		if n.isRemoved(member) {
-			return "", fault.New(fault.Removed, "member "+member+" was removed from the group already")
+			return "", errRemovedAlready(member)
 		}
 		return "", fault.New(fault.NotMember, "the group has no member "+member+"; parlor status lists those that it has")
 	}
 	return "", fault.New(fault.Invalid, fmt.Sprintf("%s may be any of %s: give a whole node id", member, strings.Join(found, ", ")))
 }
 
+func errRemovedAlready(id string) error {
+	return fault.New(fault.Removed, "member "+id+" was removed from the group already")
+}
+
 // idShortest is how much of a node id an operator must give.
 const idShortest = 4
 
-// electorate is who votes without one member, and who of those answers.
+// electorate is who votes without one voter, and who of those answers.
 type electorate struct {
-	voters, alive  int
-	targetIsMember bool
-	targetVotes    bool
-	targetAlive    bool
+	voters, alive int
+	targetAlive   bool
 }
 
 func (e electorate) quorum() int { return e.voters/2 + 1 }
@@ -185,10 +183,7 @@ func (n *Node) without(ctx context.Context, id string) electorate {
 	var e electorate
 	var others []raft.ServerID
 	for _, s := range n.servers() {
-		switch {
-		case string(s.ID) == id:
-			e.targetIsMember, e.targetVotes = true, s.Suffrage == raft.Voter
-		case s.Suffrage == raft.Voter:
+		if s.Suffrage == raft.Voter && string(s.ID) != id {
 			others = append(others, s.ID)
 		}
 	}
@@ -210,8 +205,6 @@ func (n *Node) without(ctx context.Context, id string) electorate {
 // where there is none.
 func (e electorate) allow(what string, force bool) error {
 	switch {
-	case !e.targetVotes:
-		return nil
 	case e.voters == 0:
 		return fault.New(fault.Quorum, "the last member with a vote cannot be "+what)
 	case e.alive < e.quorum():

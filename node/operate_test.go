@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,26 +49,36 @@ func TestAVoteIsTakenAndGivenBack(t *testing.T) {
 	g.waitVoters(3)
 }
 
+// isWriting says whether a request of a member's that is about a key has no outcome yet.
+func isWriting(m *Node, key string) bool {
+	m.pending.mu.Lock()
+	defer m.pending.mu.Unlock()
+	return slices.ContainsFunc(m.pending.ring, func(s slot) bool {
+		return s.call != nil && len(s.req.Commands[0]) > 1 && string(s.req.Commands[0][1]) == key
+	})
+}
+
 // An operator who is told that nothing was changed counts on the member.
 func TestAnOperationThatTheLeaderHasNotAnsweredMayBeDone(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, nil)
 	l := g.leader()
 	leader, asked, third := g.members[l], g.members[(l+1)%3], g.members[(l+2)%3].NodeID()
+	g.wait("all to be recorded", func() bool { return leader.isMarked(membersKey, third) && leader.isMarked(membersKey, asked.NodeID()) })
 	g.kill((l + 2) % 3)
 
-	leader.changing.Lock() // he hangs between the two steps of a removal
-	goOn := sync.OnceFunc(leader.changing.Unlock)
+	g.wait("writes to be held", leader.batcher.hold)
+	goOn := sync.OnceFunc(leader.batcher.release)
 	defer goOn()
 	ctx, timeIsUp := context.WithCancel(t.Context())
 	defer timeIsUp()
 	answer := make(chan error, 1)
 	go func() { answer <- asked.Remove(ctx, third, false) }()
-	g.wait("the first step", func() bool { return asked.isRemoved(third) })
+	g.wait("the removal to begin", func() bool { return isWriting(leader, learnersKey) })
 	timeIsUp()
 	wantCode(t, <-answer, fault.Unknown)
 	goOn()
-	g.wait("the second step", func() bool { return len(asked.servers()) == 2 })
+	g.wait("the removal", func() bool { return len(asked.servers()) == 2 })
 
 	g.kill(l)
 	g.wait("the leader to be missed", func() bool { return asked.routes.get().leader == "" })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -99,8 +100,11 @@ func (n *Node) replaceBy(s *staging.Table) (epoch string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("copying the backup: %w", err)
 	}
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	goOn, err := n.standStill()
+	if err != nil {
+		return "", errors.Join(err, copied.Discard())
+	}
+	defer goOn()
 	if epoch, err = n.naturalize(s, copied); err != nil {
 		return "", errors.Join(fmt.Errorf("preparing the backup: %w", err), copied.Discard())
 	}
@@ -109,10 +113,24 @@ func (n *Node) replaceBy(s *staging.Table) (epoch string, err error) {
 	return epoch, n.replaceState(table)
 }
 
-// leadershipMoved says whether something failed because another member leads or
-// might. It may have been done all the same: to do it once more makes it sure.
-func leadershipMoved(err error) bool {
-	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
+// standStill keeps the group as this leader has it until goOn is called. What the group is by itself is about to be
+// copied: a token that was revoked after that would be back.
+func (n *Node) standStill() (goOn func(), err error) {
+	const forEver = math.MaxInt64 // a hand-over ends, and so does an entry or the leadership
+	n.changing.Lock()
+	if !n.within(n.ctx, forEver, n.batcher.hold) {
+		n.changing.Unlock()
+		return nil, errClosed
+	}
+	goOn = func() {
+		n.batcher.release()
+		n.changing.Unlock()
+	}
+	if !n.within(n.ctx, forEver, n.batcher.idle) || !n.IsLeader() {
+		goOn()
+		return nil, raft.ErrNotLeader
+	}
+	return goOn, nil
 }
 
 // restoreBrokeOff is the error of a restore that was begun by a member which does not lead any more.
@@ -133,7 +151,7 @@ func (n *Node) leadHere(ctx context.Context) error {
 		r := n.routes.get()
 		if r.leader != "" && r.leader != n.id.NodeID {
 			err := n.TransferLeader(ctx, n.id.NodeID)
-			if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.Behind || e.Code == fault.Unreachable) {
+			if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.Behind || e.Code == fault.Unreachable || e.Code == fault.Busy) {
 				refusal = e
 			} else if err != nil && !errors.Is(err, command.ErrNoLeader) && !errors.Is(err, errLeaderSilent) && ctx.Err() == nil {
 				return fmt.Errorf("making this member the leader: %w", err)

@@ -81,7 +81,6 @@ func formWithStalledSnapshot(t *testing.T) (g *group, leader, late *Node, arrive
 	return g, leader, g.members[f], arrive
 }
 
-// raft would take no writes until the member has all of the snapshot.
 func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
 	t.Parallel()
 	g, leader, late, _ := formWithStalledSnapshot(t)
@@ -95,40 +94,32 @@ func TestAMemberThatIsBeingSentASnapshotIsNotMadeTheLeader(t *testing.T) {
 	})
 }
 
-// deaf is a wire on which whoever is asked to lead does not hear it.
-type deaf struct {
-	transport.Wire
-	asked chan<- struct{}
-}
-
-func (w deaf) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	if string(args.ID) == string(id) { // it stands by itself
-		return w.Wire.TimeoutNow(id, target, args, resp)
-	}
-	w.asked <- struct{}{}
-	return nil
-}
-
-// One who is drained hands over as soon as he is elected. raft takes no entries until it gives that up, after Timing.Election.
-func TestALeaderWaitsWithHisFirstEntryWhileHeHandsOver(t *testing.T) {
+// The others have what he is storing, since it goes ahead.
+func TestALeaderWhoseDiskHangsCanHandOver(t *testing.T) {
 	t.Parallel()
-	for name, forEver := range map[string]bool{"in vain": false, "for ever": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			asked, ended := make(chan struct{}, 1), make(chan error, 1)
-			g := form(t, 2, func(o *Options) {
-				o.wire = func(w transport.Wire) transport.Wire { return deaf{w, asked} }
-				o.Fatal = func(err error) { ended <- err }
-				if o.Timing.Heartbeat, o.Timing.Election = 3*time.Second, 3*time.Second; forEver {
-					o.Timing.Election, o.Timing.Propose = time.Hour, 5*time.Second
-				}
-			})
-			leader, heir := g.members[g.leader()], g.members[g.follower()]
-			leader.raft.LeadershipTransferToServer(raft.ServerID(heir.NodeID()), raft.ServerAddress(heir.Cluster()))
-			receive(t, "the heir to be asked", asked)
-			if _, err := leader.writeBarrier(); (err != nil) != forEver || (len(ended) > 0) != forEver {
-				t.Errorf("%v; the process has ended: %v", err, len(ended) > 0)
-			}
-		})
+	g, diskOf := formWithDisks(t, nil)
+	leader := g.members[g.leader()]
+	heir := g.others(leader)[0]
+	g.inStep(leader)
+	last, release := leader.raft.LastIndex(), diskOf(leader).hold(t)
+	leader.writeNothing()
+	g.wait("the entry to go ahead", func() bool { return heir.raft.LastIndex() > last })
+	handed := make(chan error, 1)
+	go func() { handed <- leader.TransferLeader(t.Context(), heir.NodeID()) }()
+	g.wait("the heir to lead", heir.IsLeader)
+	g.do(heir, "SET", "x", "1")
+	release()
+	<-handed
+	g.converge()
+}
+
+func TestALeaderWhoIsAskedToStandAgainStays(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	only := g.members[0]
+	term := only.raft.CurrentTerm()
+	only.stand()
+	if g.do(only, "SET", "x", "1"); only.raft.CurrentTerm() != term {
+		t.Error("there was an election")
 	}
 }

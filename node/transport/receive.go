@@ -64,6 +64,8 @@ func (r *receiver) run() {
 				r.receive(rpc, args)
 			case *raft.InstallSnapshotRequest:
 				r.install(rpc, args)
+			case *raft.TimeoutNowRequest:
+				r.stand(rpc)
 			default:
 				r.introduce(args)
 				r.pass(rpc)

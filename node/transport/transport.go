@@ -293,16 +293,6 @@ func (t *Transport) Acked(id raft.ServerID, term uint64) uint64 {
 	return 0
 }
 
-// Counted is Acked, as far as raft has heard of it.
-func (t *Transport) Counted(id raft.ServerID, term uint64) uint64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if f := t.peers[id]; f != nil && f.base.Term == term {
-		return f.claimed
-	}
-	return 0
-}
-
 // Needs says from which entry on each follower needs this leader's log: the last one
 // that raft knows it to have, or that of the snapshot that it is sent; 0: not known. Those who are away are
 // left out, and all if this member does not lead.

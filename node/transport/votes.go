@@ -114,3 +114,14 @@ func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 		return errors.New("it does not answer")
 	}
 }
+
+// stand passes the request to begin an election on to a follower only. A leader would depose himself when he
+// is asked a second time. A candidate would begin none, but stay one while he takes a leader's entries, and
+// count a majority by the members of before.
+func (r *receiver) stand(rpc raft.RPC) {
+	if s := r.standpoint(); s != nil && s.State() != raft.Follower {
+		rpc.Respond(new(raft.TimeoutNowResponse), nil)
+		return
+	}
+	r.pass(rpc)
+}

@@ -143,3 +143,22 @@ func TestATokenThatIsRevokedDuringARestoreStaysSo(t *testing.T) {
 		t.Errorf("tokens: %v, %v", left, err)
 	}
 }
+
+// The leader dies when his entry could have reached the member that it is about, and no other.
+func TestThreeOfFourGoOnWhenADemotionIsInterrupted(t *testing.T) {
+	t.Parallel()
+	w := &lines{cut: map[raft.ServerID]bool{}}
+	g := form(t, 4, func(o *Options) { w.join(t, o) })
+	l := g.leader()
+	leader, others := g.members[l], g.others(g.members[l])
+	g.do(leader, "SET", "x", "1")
+	w.mu.Lock()
+	w.cut[raft.ServerID(others[1].NodeID())], w.cut[raft.ServerID(others[2].NodeID())] = true, true
+	w.mu.Unlock()
+	if leader.raft.DemoteVoter(raft.ServerID(others[0].NodeID()), 0, 0).Error() == nil {
+		t.Fatal("it is committed")
+	}
+	g.kill(l)
+	w.mend()
+	g.do(g.members[g.leader()], "SET", "x", "2")
+}

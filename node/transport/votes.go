@@ -70,12 +70,17 @@ func (t *Transport) asVoter(id []byte) []byte {
 }
 
 // voters are those that this member knows of; nil before Begin.
-func (t *Transport) voters() (ids []raft.ServerID) {
+func (t *Transport) voters() []raft.ServerID {
 	if r := t.standpoint(); r != nil {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if s.Suffrage == raft.Voter {
-				ids = append(ids, s.ID)
-			}
+		return votersOf(r.GetConfiguration().Configuration())
+	}
+	return nil
+}
+
+func votersOf(c raft.Configuration) (ids []raft.ServerID) {
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, s.ID)
 		}
 	}
 	return ids

@@ -21,7 +21,7 @@ func (w mute) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequ
 	return errors.New("no answer")
 }
 
-// raft takes no writes until then.
+// The leader takes no writes until then.
 func TestAMemberThatIsAskedToLeadAnswersSoonOrNotAtAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan struct{})

@@ -4,6 +4,7 @@
 // ends between any two writes. That is for orders of events which real processes hardly ever come to in a test.
 //
 // What must hold is in history_test.go. The table and the log's files are models, with the
-// rules of package raftfsm; removals, raft's own hand-over and recoveries do not occur. A run cannot be repeated, since raft and Go's
+// rules of package raftfsm; members lose their votes, but removals are left to the storms of package node, and recoveries do not occur.
+// A run cannot be repeated, since raft and Go's
 // scheduler have chances of their own: one that fails tells what has happened in it.
 package simulation

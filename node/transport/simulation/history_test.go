@@ -131,29 +131,23 @@ func (h *history) lastCommitted() position {
 	return h.committed
 }
 
-// canSpare says whether most voters are left without some members, by each membership that may count. Who is
-// about to lose his vote is of no help: if he alone knows of that, he neither stands nor votes for a shorter log.
+// canSpare says whether most voters are left without some members, by each membership that may count.
 func (h *history) canSpare(some []raft.ServerID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var electorates [][]raft.ServerID
-	useless := slices.Clone(some)
 	for at, c := range h.changes {
-		if at.index < h.changed {
-			continue
-		}
-		var voters []raft.ServerID
+		voters, left := 0, 0
 		for _, s := range c.Servers {
-			if s.Suffrage == raft.Voter {
-				voters = append(voters, s.ID)
-			} else if at.index > h.changed {
-				useless = append(useless, s.ID)
+			if s.Suffrage != raft.Voter {
+				continue
+			}
+			if voters++; !slices.Contains(some, s.ID) {
+				left++
 			}
 		}
-		electorates = append(electorates, voters)
+		if at.index >= h.changed && left <= voters/2 {
+			return false
+		}
 	}
-	return len(some) == 0 || !slices.ContainsFunc(electorates, func(voters []raft.ServerID) bool {
-		left := slices.DeleteFunc(voters, func(id raft.ServerID) bool { return slices.Contains(useless, id) })
-		return len(left) <= len(voters)/2
-	})
+	return true
 }

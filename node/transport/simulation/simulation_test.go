@@ -32,7 +32,7 @@ func TestGroupsLoseNothingAndGoOn(t *testing.T) {
 	for range runs {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroup(shape{
-				size: pick(3, 3, 5), appendMost: pick(1, 2, 8), trailing: pick[uint64](16, 32, 1000),
+				size: pick(3, 3, 4, 5), appendMost: pick(1, 2, 8), trailing: pick[uint64](16, 32, 1000),
 				changing: chance(0.3), restoring: chance(0.3),
 			})
 			g.employ()
@@ -130,7 +130,7 @@ func (g *group) part(some ...raft.ServerID) {
 // calm checks that any majority goes on once it is left in peace.
 func (g *group) calm() {
 	var away []raft.ServerID
-	for len(away) < g.size/2 && chance(0.8) {
+	for len(away) < (g.size-1)/2 && chance(0.8) {
 		away = append(away, pick(g.members...).id)
 	}
 	g.history.note("the weather is fine")

@@ -196,6 +196,42 @@ func TestARestoreWaitsForItsMemberToCatchUp(t *testing.T) {
 	}
 }
 
+// raft panics if it is shut down while its state machine takes a backup over.
+func TestAMemberIsStoppedInTheMiddleOfARestore(t *testing.T) {
+	t.Parallel()
+	copied, read := make(chan struct{}), make(chan struct{})
+	g := form(t, 1, func(o *Options) {
+		o.Renew = func(*keyspace.Tx, string) error {
+			close(copied)
+			<-read
+			return nil
+		}
+	})
+	m := g.members[0]
+	g.do(m, "SET", "x", "saved")
+	file, _ := backupOf(t, m)
+	g.do(m, "SET", "x", "later")
+	var others sync.WaitGroup
+	others.Go(func() { _, _ = m.Restore(t.Context(), bytes.NewReader(file), RestoreOptions{}) })
+	receive(t, "the backup to be prepared", copied)
+	others.Go(func() {
+		_ = m.View(func(*keyspace.Tx) error { // no table is installed meanwhile
+			close(read)
+			<-m.ctx.Done()
+			time.Sleep(50 * time.Millisecond)
+			return nil
+		})
+	})
+	g.wait("raft to take it", func() bool { return m.metrics.snapshotsIn.Get() > 0 })
+	g.kill(0)
+	others.Wait()
+	g.restart(0, m.opt.Dir)
+	waitReady(t, g.members[0])
+	if got := get(t, g.members[0], "x"); got != "saved" {
+		t.Errorf("x is %q", got)
+	}
+}
+
 func TestWritesGoOnWhileAGroupIsRestored(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, renewing)

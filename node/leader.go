@@ -147,15 +147,21 @@ func (n *Node) followLeadership(stop <-chan struct{}) {
 }
 
 // takeOffice applies this leader's own first entry and begins its duties. The
-// entry also sets the group's clock.
+// entry also sets the group's clock. One who is in quarantine hands over instead.
 func (n *Node) takeOffice(term uint64) {
+	lost := func() bool {
+		return n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term || n.Quarantined() != nil
+	}
+	if n.resign(); lost() {
+		return
+	}
 	n.takeUpTime(term)
 	first := n.writeNothing()
 	if err := n.await(first); err != nil {
 		n.log.Info("lost the leadership before it began", "term", term, "err", err)
 		return
 	}
-	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+	if lost() {
 		return
 	}
 	barrier := first.Index()
@@ -163,7 +169,7 @@ func (n *Node) takeOffice(term uint64) {
 	n.metrics.elected.Inc()
 	n.lead.begin(term, barrier)
 	n.trans.Commit(barrier, term)
-	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+	if lost() {
 		n.lead.endIn(term) // it was lost between the look and the beginning
 	}
 }

@@ -94,6 +94,7 @@ type Node struct {
 	kept             folder.Identity      // as it is in the data folder
 	changing         sync.Mutex           // change.go
 	restoring        sync.Mutex           // one restore at a time
+	replacing        sync.Mutex           // raft must not be shut down: awaitRestore
 	renewing         sync.Mutex           // one change of the credentials at a time
 	rotation         sync.Mutex           // one step of replacing the authority at a time
 	transferring     sync.Mutex           // the leadership is handed over once at a time
@@ -323,7 +324,7 @@ func (n *Node) openPort(ln net.Listener) {
 	}
 	n.applied.further = make(chan struct{}, 1)
 	n.trans = transport.New(transport.Member{
-		Serves: n.serves, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed, Checkpoint: n.checkpointEnd, Following: n.following,
+		MayStand: n.mayStand, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed, Checkpoint: n.checkpointEnd, Following: n.following,
 		Takes: (&intake{n: n}).takes, Applied: n.applied.further, Silence: n.opt.Timing.Heartbeat / 3, Absence: n.opt.Timing.Heartbeat,
 	}, wire)
 	answers := &callServer{ctx: n.ctx, removed: n.isRemoved, methods: map[string]handler{
@@ -436,7 +437,9 @@ func (n *Node) stop() error {
 	if n.started {
 		n.lead.close()
 		errs = append(errs, n.trans.Close())
+		n.replacing.Lock()
 		shutdown := n.raft.Shutdown()
+		n.replacing.Unlock()
 		n.port.Close()
 		errs = append(errs, shutdown.Error())
 		n.calls.close()

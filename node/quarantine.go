@@ -18,7 +18,7 @@ import (
 )
 
 // A member whose state differs from the group's must not show it to anybody:
-// it answers no client, stands for no election, and gives its table to no
+// it answers no client, takes no office, and gives its table to no
 // other member. Its log is as good as before, so it goes on storing entries
 // and voting for others: the group may need it for a majority. It stays so
 // over restarts, until Reseed has given it the group's state.
@@ -118,19 +118,23 @@ func (n *Node) tableFailed(reason error) {
 	n.opt.Fatal(reason)
 }
 
-// resign hands the leadership over for as long as this member has it. It does
-// not come back: a member in quarantine stands for no election.
+// mayStand is transport.Member.MayStand. A member in quarantine does if the others have had time to elect somebody, and
+// have not: it may have entries that they lack, so that it cannot vote for them. It sends these, and resigns.
+func (n *Node) mayStand() error {
+	if n.trans.Silence() > 2*(n.opt.Timing.Heartbeat+n.opt.Timing.Election) {
+		return nil
+	}
+	return n.serves()
+}
+
+// resign hands the leadership over for as long as this member has it, and is in quarantine.
 func (n *Node) resign() {
-	for n.quarantined.get() != nil && n.ctx.Err() == nil {
-		if n.raft.State() != raft.Leader {
-			return
-		}
+	for n.quarantined.get() != nil && n.raft.State() == raft.Leader {
 		if err := n.stepAside(n.ctx); err != nil {
-			n.log.Error("this node's state differs, and it cannot hand the leadership over", "err", err)
+			n.complaining("this node's state differs, and it cannot hand the leadership over", err)
 		}
-		select {
-		case <-time.After(n.opt.Timing.Housekeep):
-		case <-n.ctx.Done():
+		if !n.housekeep(n.ctx) {
+			return
 		}
 	}
 }

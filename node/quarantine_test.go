@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
@@ -143,6 +145,32 @@ func TestAFollowerWhoseStateDiffersServesNobodyUntilItIsReseeded(t *testing.T) {
 		t.Errorf("after a restart: %v, n = %s", g.members[f].Quarantined(), get(t, g.members[f], "n"))
 	}
 	g.converge()
+}
+
+// It cannot vote for a shorter log, so it has to bring its own to the other one, be that drained.
+func TestAMemberInQuarantinePassesOnWhatItAloneHasStored(t *testing.T) {
+	t.Parallel()
+	w := &lines{cut: map[raft.ServerID]bool{}}
+	g := form(t, 3, func(o *Options) {
+		drifting(o)
+		w.join(t, o)
+	})
+	l := g.leader()
+	leader, bad, good := g.members[l], g.members[(l+1)%3], g.members[(l+2)%3]
+	g.do(leader, "DRIFT", bad.opt.Name, "y")
+	g.waitQuarantine(bad)
+	must(t, ask(t, leader, DoDrain, good.NodeID()))
+	bad.RunAsLeader(func(context.Context) { t.Error("it takes office") })
+	w.mu.Lock()
+	w.cut[raft.ServerID(good.NodeID())] = true
+	w.mu.Unlock()
+	g.do(leader, "SET", "x", "kept")
+	g.kill(l)
+	w.mend()
+	g.wait("the other one to lead", good.IsLeader)
+	if x, y := get(t, good, "x"), get(t, good, "y"); x != "kept" || y != "what all have" {
+		t.Errorf("it has %q and %q", x, y)
+	}
 }
 
 func TestALeaderWhoseStateDiffersHandsOver(t *testing.T) {

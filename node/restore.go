@@ -109,7 +109,7 @@ func (n *Node) replaceBy(s *staging.Table) (epoch string, err error) {
 		return "", errors.Join(fmt.Errorf("preparing the backup: %w", err), copied.Discard())
 	}
 	table := raftfsm.NewReady(copied)
-	defer table.Close()
+	defer table.Withdraw()
 	return epoch, n.replaceState(table)
 }
 
@@ -292,7 +292,7 @@ func (n *Node) replaceState(table *raftfsm.Ready) error {
 	term := n.raft.CurrentTerm()
 	n.log.Info("replacing the group's state by a backup", "bytes", table.Meta.Size)
 	n.lead.end()
-	err := n.awaitCall(func() error { return n.raft.Restore(&table.Meta, table, 0) })
+	err := n.awaitRestore(table)
 	if n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
 		n.takeOffice(term)
 	}
@@ -302,15 +302,24 @@ func (n *Node) replaceState(table *raftfsm.Ready) error {
 	return nil
 }
 
-// awaitCall waits for fn, but not beyond the life of this member. Who asked
-// may have gone: what was begun is brought to its end.
-func (n *Node) awaitCall(fn func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- fn() }()
+// awaitRestore waits until a majority has a table, or this member stops. raft panics if it is shut
+// down between taking the table and having installed it, so stop waits for that.
+func (n *Node) awaitRestore(table *raftfsm.Ready) error {
+	n.replacing.Lock()
+	defer n.replacing.Unlock()
+	if n.ctx.Err() != nil {
+		return errClosed
+	}
+	last, done := n.raft.LastIndex(), make(chan error, 1)
+	go func() { done <- n.raft.Restore(&table.Meta, table, 0) }()
 	select {
 	case err := <-done:
 		return err
 	case <-n.ctx.Done():
-		return raft.ErrRaftShutdown
 	}
+	taken, err := table.Withdraw()
+	for taken && len(done) == 0 && n.raft.AppliedIndex() <= last {
+		time.Sleep(time.Millisecond)
+	}
+	return errors.Join(errClosed, err)
 }

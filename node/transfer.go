@@ -112,9 +112,10 @@ func (n *Node) waitSuccessor(ctx context.Context) {
 }
 
 // heir is the member to lead next: the one that was named or, without a name, the ablest that is not drained.
+// Even that is better than a leader in quarantine.
 func (n *Node) heir(ctx context.Context, to string) (raft.Server, error) {
 	if to == "" {
-		return n.ablest(ctx, func(id string) bool { return !n.isMarked(drainingKey, id) })
+		return n.ablest(ctx, func(id string) bool { return !n.isMarked(drainingKey, id) || n.Quarantined() != nil })
 	}
 	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }) {
 		return raft.Server{}, fault.New(fault.NotMember, "member "+to+" has no vote: it cannot lead")

@@ -16,10 +16,10 @@ import (
 // table. This one is handed over instead.
 type Ready struct {
 	Meta raft.SnapshotMeta
-	in   atomic.Pointer[storage.Incoming] // nil: handed over, or closed
+	in   atomic.Pointer[storage.Incoming] // nil: handed over, or withdrawn
 }
 
-// NewReady takes a snapshot that Finish found good. The caller must Close.
+// NewReady takes a snapshot that Finish found good. The caller must call Withdraw in the end.
 func NewReady(in *storage.Incoming) *Ready {
 	r := &Ready{Meta: raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: in.Meta().Index, Term: in.Meta().Term, Size: in.Size()}}
 	r.in.Store(in)
@@ -44,10 +44,10 @@ func (r *Ready) Read([]byte) (int, error) {
 	return 0, errors.New("a table that is ready is handed over, not read")
 }
 
-// Close drops the table unless it was handed over. raft may still be about to take it.
-func (r *Ready) Close() error {
+// Withdraw drops the table unless raft has taken it, which only the first call tells. raft may still be about to, and fails then.
+func (r *Ready) Withdraw() (taken bool, err error) {
 	if in := r.in.Swap(nil); in != nil {
-		return in.Discard()
+		return false, in.Discard()
 	}
-	return nil
+	return true, nil
 }

@@ -52,10 +52,10 @@ type Transport struct {
 
 // Member is what a Transport asks of the member that it works for.
 type Member struct {
-	// Serves says whether the member may stand for election now, and Meet is called before
+	// MayStand says whether the member may stand for election now, and Meet is called before
 	// another one is asked for its vote. An error of either keeps the request from being sent.
-	Serves func() error
-	Meet   func(id raft.ServerID) error
+	MayStand func() error
+	Meet     func(id raft.ServerID) error
 	// Overtake has the leader of a term write a checkpoint in it, beyond the end of a follower's
 	// log if that can be reached, and remove the first entry of its own. It says whether
 	// that was done; it may take seconds.

@@ -23,13 +23,13 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	return t.canvass(id, args.RPCHeader, func() error { return t.Wire.RequestPreVote(id, target, args, resp) })
 }
 
-// canvass sends a request for a vote. A member in quarantine asks nobody: whoever leads must have the
-// group's state. Nor does one that has lost its vote since it was told to stand.
+// canvass sends a request for a vote. A member that may not stand asks nobody,
+// nor does one that has lost its vote since it was told to.
 func (t *Transport) canvass(id raft.ServerID, self raft.RPCHeader, send func() error) error {
 	if voters := t.voters(); voters != nil && !slices.Contains(voters, raft.ServerID(self.ID)) {
 		return errNoVoter
 	}
-	if err := t.member.Serves(); err != nil {
+	if err := t.member.MayStand(); err != nil {
 		return err
 	}
 	if err := t.member.Meet(id); err != nil {

@@ -37,7 +37,7 @@ func TestAMemberThatIsAskedToLeadAnswersSoonOrNotAtAll(t *testing.T) {
 // willing is a member that may stand for election, and knows the others.
 func willing() Member {
 	return Member{
-		Serves: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
+		MayStand: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
 		Checkpoint: func() (_, _ uint64) { return 0, 0 },
 		Following:  func([]*raft.Log) []*raft.Log { return nil },
 	}

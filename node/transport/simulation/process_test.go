@@ -52,7 +52,7 @@ func (g *group) start(m *member) *process {
 	c.BatchApplyCh, c.NoSnapshotRestoreOnStart, c.ShutdownOnRemove = true, true, false
 	p.wire = &wire{process: p, requests: make(chan raft.RPC)}
 	p.trans = transport.New(transport.Member{
-		Serves: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
+		MayStand: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
 		Overtake: p.overtake, Installed: p.installed, Following: p.following,
 		Checkpoint: func() (_, _ uint64) { at := p.checkpointed(); return at.index, at.term },
 		Takes:      p.takes, Applied: p.further, Silence: c.HeartbeatTimeout / 3, Absence: c.HeartbeatTimeout,

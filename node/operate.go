@@ -39,7 +39,7 @@ const (
 // Operate has the leader carry an operation out. If that one ceases to lead
 // meanwhile, the next one is asked, who may have finished it.
 func (n *Node) Operate(ctx context.Context, op Operation) error {
-	_, unknown := n.resolve(op.Member)
+	id, unknown := n.resolve(op.Member)
 	again := false
 	return n.atLeader(ctx, func(ctx context.Context, leader string) (err error) {
 		if leader == n.id.NodeID {
@@ -47,7 +47,9 @@ func (n *Node) Operate(ctx context.Context, op Operation) error {
 		} else {
 			err = n.calls.call(ctx, leader, callOperate, op, &struct{}{})
 		}
-		if e := (*fault.Error)(nil); again && unknown == nil && op.Do == DoRemove && errors.As(err, &e) && e.Code == fault.Removed {
+		e := (*fault.Error)(nil)
+		gone := unknown == nil && errors.As(err, &e) && e.Code == fault.Removed && strings.Contains(e.Message, id) // it may be of who asks
+		if again && op.Do == DoRemove && gone {
 			return nil
 		}
 		again = true

@@ -118,6 +118,9 @@ func recoverMember(ctx context.Context, opts Options, id folder.Identity, keep [
 	if r.Kept, r.Dropped, err = end.divide(id.NodeID, keep); err != nil {
 		return err
 	}
+	if n.isRemoved(id.NodeID) || !slices.ContainsFunc(r.Kept, func(m folder.Member) bool { return m.ID == id.NodeID }) {
+		return fault.New(fault.Removed, "this member was taken out of the group: recover on one that belonged to it to the end")
+	}
 	if err := n.rewrite(end, r); err != nil {
 		return err
 	}
@@ -193,9 +196,6 @@ func (e logEnd) divide(self string, keep []string) (kept, dropped []folder.Membe
 		} else {
 			dropped = append(dropped, m)
 		}
-	}
-	if !slices.ContainsFunc(kept, func(m folder.Member) bool { return m.ID == self }) {
-		return nil, nil, fault.New(fault.Removed, "this member was taken out of the group: recover on one that belonged to it to the end")
 	}
 	return kept, dropped, nil
 }

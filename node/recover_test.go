@@ -155,6 +155,17 @@ func TestWrongUseOfRecoverChangesNothing(t *testing.T) {
 	}
 }
 
+// It may have the mark, and not the entry that takes it out. Its group would refuse its only member.
+func TestAMemberThatKnowsOfItsRemovalIsNotRecovered(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, renewing)
+	m := g.members[0]
+	must(t, m.write(t.Context(), m.mark(removedKey, m.NodeID())))
+	g.kill(0)
+	_, err := g.recoverAlone(m.opt.Dir)
+	wantCode(t, err, fault.Removed)
+}
+
 // TestRecoveringIsInterrupted: an attempt that was interrupted at its worst place, with
 // the table written and the log still there, is no harm.
 func TestRecoveringIsInterrupted(t *testing.T) {

@@ -64,8 +64,8 @@ func (t *Transport) Ahead(entries []*raft.Log) {
 }
 
 // queueAhead says whether it has woken anybody to send the entries. Whether they are
-// this leader's own is known by their term: no member has followers in a term in
-// which it stores another's.
+// this leader's own is known by the term of the last: a successor may bring him back some
+// of his own, together with later ones.
 func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 	first, last := entries[0], entries[len(entries)-1]
 	t.mu.Lock()
@@ -74,7 +74,7 @@ func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 		return false
 	}
 	for id, f := range t.peers {
-		if f.base.Term != first.Term || f.end+1 != first.Index || last.Index-f.claimed > AheadLimit {
+		if f.base.Term != last.Term || f.end+1 != first.Index || last.Index-f.claimed > AheadLimit {
 			continue
 		}
 		f.queue = append(f.queue, entries...)

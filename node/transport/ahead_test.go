@@ -85,14 +85,16 @@ func TestNothingGoesAheadToWhoIsNotInStep(t *testing.T) {
 	for name, entries := range map[string][]*raft.Log{
 		"entries are missing between": logs(3, 10, 10),
 		"another leader's entries":    logs(4, 9, 9),
+		"his own, with a successor's": append(logs(3, 9, 9), logs(5, 10, 10)...),
 		"a change of the membership":  {{Index: 9, Term: 3, Type: raft.LogConfiguration}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, trans := newWire()
 			trans.Begin(place{term: 3})
 			w.append(t, trans, 3, 6, 8, 6)
-			trans.Ahead(entries)
-			w.append(t, trans, 3, 8, 9, 6) // which is the next that comes
+			if trans.queueAhead(entries) {
+				t.Error("they go ahead")
+			}
 		})
 	}
 }

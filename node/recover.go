@@ -29,10 +29,9 @@ import (
 // that member has: its table and all of its log, whether the others had the
 // last entries or not. What only the lost ones had is lost.
 
-// recoverGap is how far the recovered state is put above everything that this
-// member's log holds. Other members that are kept may have had more of the log
-// than this one; above the gap nobody has anything, so nobody can take his own
-// entries for the group's: each is sent the whole state.
+// recoverGap is how far the recovered state is put above everything that this member's log holds, by
+// index and by term. Other members that are kept may have had more of the log than this one. Above the gap nobody has
+// anything, so nobody can take his own entries for the group's, or be elected for them: each is sent the whole state.
 const recoverGap = 1 << 20
 
 // Recovered tells what Recover has done.
@@ -224,7 +223,7 @@ func (n *Node) rewrite(end logEnd, r *Recovered) error {
 	if err != nil && !errors.Is(err, wal.ErrNotFound) {
 		return fmt.Errorf("reading the term: %w", err)
 	}
-	term = max(term, end.term) + 1
+	term = max(term, end.term) + recoverGap
 	if err := n.stable.SetUint64(raftfsm.KeyTerm, term); err != nil {
 		return fmt.Errorf("raising the term: %w", err)
 	}

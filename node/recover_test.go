@@ -155,6 +155,29 @@ func TestWrongUseOfRecoverChangesNothing(t *testing.T) {
 	}
 }
 
+// In an election the later term of a log counts, however long the other one is.
+func TestAKeptMemberWhoHasSeenLaterLeadersDoesNotUndoARecovery(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, renewing)
+	g.converge()
+	chosen, kept := g.members[0], g.members[1]
+	g.kill(0)
+	for kept.raft.CurrentTerm() < chosen.raft.CurrentTerm()+5 {
+		must(t, kept.TransferLeader(t.Context(), ""))
+	}
+	g.do(kept, "SET", "x", "lost")
+	g.kill(1)
+	g.kill(2)
+	_, err := g.recoverAlone(chosen.opt.Dir, kept.NodeID())
+	must(t, err)
+	g.restart(0, chosen.opt.Dir)
+	g.do(g.members[0], "SET", "x", "acknowledged")
+	g.restart(1, kept.opt.Dir)
+	g.members[1].stand() // its time is up first
+	g.members = g.members[:2]
+	g.allHave("acknowledged")
+}
+
 // It may have the mark, and not the entry that takes it out. Its group would refuse its only member.
 func TestAMemberThatKnowsOfItsRemovalIsNotRecovered(t *testing.T) {
 	t.Parallel()

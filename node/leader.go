@@ -152,7 +152,8 @@ func (n *Node) takeOffice(term uint64) {
 	lost := func() bool {
 		return n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term || n.Quarantined() != nil
 	}
-	if n.resign(); lost() {
+	if n.Quarantined() != nil {
+		n.resign()
 		return
 	}
 	n.takeUpTime(term)

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
@@ -127,15 +126,16 @@ func (n *Node) mayStand() error {
 	return n.serves()
 }
 
-// resign hands the leadership over for as long as this member has it, and is in quarantine.
+// resign ends the leadership of a member in quarantine. If nobody can take it over, the others may still be able to
+// elect one of their own: when what they lack is a backup that was being restored here.
 func (n *Node) resign() {
-	for n.quarantined.get() != nil && n.raft.State() == raft.Leader {
-		if err := n.stepAside(n.ctx); err != nil {
-			n.complaining("this node's state differs, and it cannot hand the leadership over", err)
-		}
-		if !n.housekeep(n.ctx) {
-			return
-		}
+	err := n.stepAside(n.ctx)
+	if err == nil || n.ctx.Err() != nil {
+		return
+	}
+	n.complaining("this node's state differs, and it cannot hand the leadership over", err)
+	if !n.onlyVoter() {
+		n.trans.StepDown()
 	}
 }
 

@@ -173,6 +173,34 @@ func TestAMemberInQuarantinePassesOnWhatItAloneHasStored(t *testing.T) {
 	}
 }
 
+// He has the backup alone, and gives his table to nobody.
+func TestALeaderWhoIsFoundDamagedWhileHeRestoresStepsDown(t *testing.T) {
+	t.Parallel()
+	var leader *Node
+	g := form(t, 3, func(o *Options) {
+		o.Renew = func(*keyspace.Tx, string) error {
+			leader.quarantine(leader.quarantineFor(errPretended))
+			return nil
+		}
+	})
+	leader = g.members[g.leader()]
+	file, _ := backupOf(t, leader)
+	g.do(leader, "SET", "x", "kept")
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	restored := make(chan error, 1)
+	go func() {
+		_, err := leader.Restore(ctx, bytes.NewReader(file), RestoreOptions{})
+		restored <- err
+	}()
+	g.waitQuarantine(leader)
+	giveUp()
+	wantCode(t, receive(t, "the restore to break off", restored), fault.NotLeader)
+	g.wait("him to follow", func() bool { return g.members[g.leader()].follows(leader.NodeID()) })
+	g.reseed(leader)
+	g.allHave("kept")
+}
+
 func TestALeaderWhoseStateDiffersHandsOver(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, settled)

@@ -186,10 +186,10 @@ func (r *receiver) notify(args *raft.AppendEntriesRequest) {
 	r.pass(raft.RPC{Command: args, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-func (r *receiver) pass(rpc raft.RPC) {
+func (t *Transport) pass(rpc raft.RPC) {
 	select {
-	case r.received <- rpc:
-	case <-r.ended: // the wire waits for no answer then
+	case t.received <- rpc:
+	case <-t.ended: // the wire waits for no answer then
 	}
 }
 

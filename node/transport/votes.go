@@ -130,3 +130,12 @@ func (r *receiver) stand(rpc raft.RPC) {
 	}
 	r.pass(rpc)
 }
+
+// StepDown makes a leader a candidate, for one who may not stand (Member.MayStand). Silence begins anew.
+func (t *Transport) StepDown() {
+	if t.standpoint().State() == raft.Leader {
+		t.hear()
+		ask := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		t.pass(raft.RPC{Command: ask, RespChan: make(chan raft.RPCResponse, 1)})
+	}
+}

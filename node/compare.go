@@ -102,13 +102,13 @@ func (n *Node) comparing(ctx context.Context) {
 	hashes, rows := time.NewTicker(n.opt.Timing.Compare), time.NewTicker(n.opt.Timing.Scrub)
 	defer hashes.Stop()
 	defer rows.Stop()
-	n.undecided = time.Time{}
+	var hashesDoubt, rowsDoubt doubt // rows may differ while the hashes agree
 	for {
 		select {
 		case <-hashes.C:
-			n.compareHashes(ctx)
+			n.compareHashes(ctx, &hashesDoubt)
 		case <-rows.C:
-			n.compareRows(ctx)
+			n.compareRows(ctx, &rowsDoubt)
 		case <-ctx.Done():
 			return
 		}
@@ -119,7 +119,7 @@ func (n *Node) comparing(ctx context.Context) {
 }
 
 // compareHashes compares the state hashes after this member's last entry.
-func (n *Node) compareHashes(reign context.Context) {
+func (n *Node) compareHashes(reign context.Context, d *doubt) {
 	ctx, cancel := context.WithTimeout(reign, compareTimeout)
 	defer cancel()
 	args := hashArgs{Index: n.db.State().Index}
@@ -139,7 +139,7 @@ func (n *Node) compareHashes(reign context.Context) {
 	if len(f.Answers) > 1 {
 		n.metrics.comparisons.Inc()
 	}
-	n.settle(reign, f)
+	n.settle(reign, f, d)
 }
 
 // survey asks this member and all that follow it the same thing.
@@ -181,15 +181,15 @@ const patience = 10 * time.Second
 // settle tells those who are wrong. If this member is one of them, it hears of
 // it last: the others need its word. It returns false if the question is to be
 // asked again.
-func (n *Node) settle(ctx context.Context, f finding) bool {
+func (n *Node) settle(ctx context.Context, f finding, d *doubt) bool {
 	if _, ok := f.Answers[n.id.NodeID]; !ok || n.Quarantined() != nil || ctx.Err() != nil {
 		return false // without an own answer there is nothing to compare with
 	}
 	v := f.judge()
 	v.wrong = slices.DeleteFunc(v.wrong, n.inQuarantine.has)
 	if len(v.wrong) == 0 || v.majority {
-		n.undecided = time.Time{}
-	} else if !f.complete() && n.waitsForMore() {
+		*d = doubt{}
+	} else if !f.complete() && d.waitsForMore() {
 		n.log.Warn("members differ, and too few have answered to say who is wrong", "compared", f.What, "index", f.Index, "answers", f.Answers)
 		return false
 	}
@@ -210,12 +210,15 @@ func (n *Node) settle(ctx context.Context, f finding) bool {
 	return true
 }
 
+// doubt is since when a question has found no majority; zero: the last time it has.
+type doubt struct{ since time.Time }
+
 // waitsForMore says whether it is too early to decide without a majority.
-func (n *Node) waitsForMore() bool {
-	if n.undecided.IsZero() {
-		n.undecided = time.Now()
+func (d *doubt) waitsForMore() bool {
+	if d.since.IsZero() {
+		d.since = time.Now()
 	}
-	return time.Since(n.undecided) < patience
+	return time.Since(d.since) < patience
 }
 
 // complete says whether all voters have answered.

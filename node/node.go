@@ -84,7 +84,6 @@ type Node struct {
 	alarms           atomic.Pointer[[]Alarm] // of all members; nil or empty: none
 	heeding          sync.Mutex              // of who sets alarms
 	inQuarantine     wards                   // other members, while this one leads
-	undecided        time.Time               // since when comparing has found no majority
 	scrub            scrubber
 	reseeding        sync.Mutex
 	seed             atomic.Pointer[seed] // nil: none is on its way to this member

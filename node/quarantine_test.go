@@ -240,6 +240,25 @@ func TestWithoutAMajorityTheFollowerYields(t *testing.T) {
 	}
 }
 
+// The state hashes agree all the while, which says nothing of that.
+func TestRowsThatDifferAreDecidedOnWhileAVoterIsAway(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) {
+		settled(o)
+		o.Timing.Tick = time.Hour
+	})
+	l := g.leader()
+	bad := g.members[(l+1)%3]
+	g.converge()
+	g.kill((l + 2) % 3)
+	state, batch := bad.db.State(), bad.db.Begin()
+	must(t, keyspace.NewWriter(batch, state.Clock, state.Index, new(storage.Hash)).Set([]byte("x"), []byte("in no entry")))
+	batch.Commit(state)
+	if q := g.waitQuarantine(bad); q.Majority || !strings.Contains(q.Reason, "piece of the table") {
+		t.Errorf("the reason: %+v", q)
+	}
+}
+
 // A bit that turns over in the data file is in no log and no message: only
 // reading finds it.
 func TestRotInTheDataFileIsFound(t *testing.T) {

@@ -131,7 +131,7 @@ func (n *Node) countScrubbed(rows int, bytes int64, next []byte) {
 }
 
 // compareRows compares the next piece.
-func (n *Node) compareRows(reign context.Context) {
+func (n *Node) compareRows(reign context.Context, d *doubt) {
 	if n.onlyVoter() {
 		n.proofread(reign)
 		return
@@ -168,7 +168,7 @@ func (n *Node) compareRows(reign context.Context) {
 			delete(f.Answers, id)
 		}
 	}
-	if n.settle(reign, f) && len(f.Answers) > 1 {
+	if n.settle(reign, f, d) && len(f.Answers) > 1 {
 		n.scrub.move(own.Next)
 	}
 }

@@ -20,16 +20,20 @@ func (st *memberState) standsIn() bool { return st.Arriving == nil && st.Refused
 // they do not reach, and notes it.
 func (n *Node) failureTolerance(ctx context.Context, s *Status) int {
 	var fit []*Member
+	sound := 0 // one must be left who can lead
 	for i, m := range s.Members {
-		if m.Voter && m.standsIn {
-			fit = append(fit, &s.Members[i])
+		if !m.Voter || !m.standsIn {
+			continue
+		}
+		if fit = append(fit, &s.Members[i]); m.Quarantine == "" {
+			sound++
 		}
 	}
 	majority := s.Voters/2 + 1
 	if len(fit) <= majority {
 		return 0
 	}
-	return max(0, n.reachEachOther(ctx, fit)-majority)
+	return max(0, min(n.reachEachOther(ctx, fit)-majority, sound-1))
 }
 
 // askUnreached notes which of the members each of them does not reach. One that does not say so, an older

@@ -34,3 +34,16 @@ func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 	g.wait("the metric to be good again", func() bool { return one.unreached.Load() == 0 })
 	g.wait("one member to be dispensable", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
 }
+
+func TestTheLastMemberWithTheGroupsStateMustNotFail(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, settled)
+	leader := g.members[g.leader()]
+	for _, m := range g.others(leader) {
+		g.wait("that one may fail", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
+		m.quarantine(m.quarantineFor(errPretended))
+	}
+	if n := leader.Status(t.Context()).FailureTolerance; n != 0 {
+		t.Errorf("%d may fail", n)
+	}
+}

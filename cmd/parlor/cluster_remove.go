@@ -20,7 +20,8 @@ It is refused (QUORUM) if those who remain and answer would be no majority: then
 the group would stand still, and --force does not help. It is also refused if a
 member that works is removed while another one does not answer, so that no
 further one could fail: remove that one first, or use --force. A member that
-leads hands over first.`,
+leads hands over first. A removal that is interrupted may leave the member
+without its vote: remove it again, or promote it.`,
 		Example: "  parlor cluster remove 1b9d6bcd --data-dir /var/lib/parlor",
 	}, asks: "member", needs: true, said: "removed %s"}
 	o.op.Do = node.DoRemove

@@ -261,6 +261,7 @@ func (n *Node) admit(ctx context.Context, info memberInfo) error {
 	return n.change(ctx, func(office context.Context) error { return n.record(office, info) })
 }
 
+// record is the change that admit makes.
 func (n *Node) record(ctx context.Context, info memberInfo) error {
 	if n.isRemoved(info.ID) {
 		return errRemoved(info.ID)

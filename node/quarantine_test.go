@@ -249,8 +249,8 @@ func TestRowsThatDifferAreDecidedOnWhileAVoterIsAway(t *testing.T) {
 	})
 	l := g.leader()
 	bad := g.members[(l+1)%3]
-	g.converge()
 	g.kill((l + 2) % 3)
+	g.do(bad, "SET", "last", "entry") // none may come between State and Commit
 	state, batch := bad.db.State(), bad.db.Begin()
 	must(t, keyspace.NewWriter(batch, state.Clock, state.Index, new(storage.Hash)).Set([]byte("x"), []byte("in no entry")))
 	batch.Commit(state)

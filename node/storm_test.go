@@ -186,7 +186,7 @@ func (s *storm) count(ctx context.Context, client int) (known int) {
 // rage deals blows, and mends the network afterwards.
 func (s *storm) rage(ctx context.Context) {
 	damaged := rand.N(60) // one member at most: somebody must have the state
-	s.moves.Store(true)
+	s.moves.Store(!raced) // raft 1.7.3 reads a follower's address without its lock, for a line of its log
 	for i := range 30 {
 		if m := s.anybody(); i == damaged {
 			m.quarantine(m.quarantineFor(errPretended))

@@ -2,6 +2,8 @@ package resp
 
 import (
 	"errors"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -267,6 +269,27 @@ func (s *session) remember(items []item) {
 	}
 }
 
+// rememberInLog is remember for a transaction that writes. done is told the index of its entry, 0 if
+// there is none.
+func (s *session) rememberInLog(items []item) (done func(index uint64)) {
+	x := s.tracker.Load()
+	if x == nil || !slices.ContainsFunc(items, isRemembered) {
+		return func(uint64) {}
+	}
+	s.server.tracking.readsAmid(x, math.MaxUint64)
+	s.remember(items)
+	return func(index uint64) {
+		if index > 0 {
+			s.rememberAt(items, index) // what it wrote itself may have been told meanwhile
+		}
+		s.server.tracking.readsAmid(x, max(index, s.server.store.Visible()))
+	}
+}
+
+func isRemembered(it item) bool {
+	return it.tracked && it.entry != nil && it.entry.local == nil && !it.entry.spec.Is(command.Write)
+}
+
 // rememberAt is remember for what is read while an index is visible.
 func (s *session) rememberAt(items []item, visible uint64) {
 	x := s.tracker.Load()
@@ -274,7 +297,7 @@ func (s *session) rememberAt(items []item, visible uint64) {
 		return
 	}
 	for i := range items {
-		if it := &items[i]; it.tracked && it.entry != nil && it.entry.local == nil && !it.entry.spec.Is(command.Write) {
+		if it := &items[i]; isRemembered(*it) {
 			s.server.tracking.remember(x, it.entry.keys(it.args), visible)
 		}
 	}

@@ -84,6 +84,8 @@ func (s *session) awaitResume(e *entry) (held bool) {
 	}
 	s.run.flush()
 	s.pushReplies()
+	s.sendInvalidations() // other nodes go on
+	defer s.holdInvalidations()
 	s.held.Store(true)
 	s.server.stats.Blocked.Add(1)
 	hangup, stop := s.guard.watchHangup()

@@ -78,6 +78,7 @@ type tracker struct {
 	waiting []invalidation
 	waits   int               // keys in waiting, as heldKeys counts
 	own     map[uint64]uint64 // requests of this connection that may still be told, and their entries
+	amid    uint64            // index of the last entry within which it has read: see readsAmid
 }
 
 // invalidation is one message: keys, or everything.
@@ -234,12 +235,23 @@ func (t *tracking) invalidate(index uint64, key string, request uint64) {
 			continue
 		}
 		t.tell(x, invalidation{keys: []string{key}, requests: []uint64{request}})
-		if read.last >= index {
+		switch {
+		case x.mode.noLoop && x.amid >= index:
+		case read.last >= index:
 			k.note(x, readAt{read.last, read.last})
-		} else {
+		default:
 			t.keys.forget(k, x)
 		}
 	}
+}
+
+// readsAmid notes that a connection reads among its own writes, in an entry of the log that has this
+// index at most. With NOLOOP its keys stay remembered up to there: what would end that may be its own
+// write before the read, of which it is not told.
+func (t *tracking) readsAmid(x *tracker, index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x.amid = index
 }
 
 // collect puts a key into the messages of the prefixes that it has: one
@@ -270,6 +282,13 @@ func (t *tracking) tellEverything() {
 	for x := range t.trackers {
 		t.tell(x, invalidation{everything: true})
 	}
+}
+
+// forgetAll tells one connection that anything may have changed.
+func (t *tracking) forgetAll(x *tracker) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tell(x, invalidation{everything: true})
 }
 
 // watchGroup is told once in a while whether this node has a leader and keeps up with him. If not,

@@ -2,8 +2,10 @@ package resp
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -490,5 +492,56 @@ func TestInvalidationBehindALargeReply(t *testing.T) {
 	}
 	if got := reader.read(); got != `>["invalidate" ["small"]]` {
 		t.Errorf("behind it comes %.40q", got)
+	}
+}
+
+// companyStore has another client's write stand right behind each proposal, in the same entry of the log.
+type companyStore struct {
+	*fakeStore
+	write command.Args
+}
+
+func (s companyStore) Propose(ctx context.Context, reqs []command.Request) []command.Result {
+	return s.fakeStore.Propose(ctx, append(slices.Clone(reqs), command.Request{Commands: []command.Args{s.write}}))[:len(reqs)]
+}
+
+// A program writes a key and reads it back in one transaction. Another one changes it before that is answered.
+func TestACacheIsToldOfWhatFollowsItsTransaction(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ sends, told string }{
+		"it hears of its own":       {"CLIENT TRACKING ON,MULTI", `["k"]`},
+		"it does not":               {"CLIENT TRACKING ON NOLOOP,MULTI", `["k"]`},
+		"it begins to track inside": {"MULTI,CLIENT TRACKING ON", "null"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cache := dial(t, startServer(t, Config{}, companyStore{newFakeStore(), command.New("SET", "k", "theirs")}).Addr())
+			cache.do("HELLO", "3")
+			for line := range strings.SplitSeq(c.sends+",SET k mine,GET k", ",") {
+				cache.do(strings.Fields(line)...)
+			}
+			if got := cache.do("EXEC"); !strings.HasSuffix(got, `"mine"]`) {
+				t.Fatalf("EXEC answers %s", got)
+			}
+			cache.want(`>["invalidate" `+c.told+"]", "PING")
+		})
+	}
+}
+
+// A pause holds up the clients of one node only. One of them hears meanwhile of what those of another change.
+func TestACacheIsToldWhileItsWriteIsPaused(t *testing.T) {
+	t.Parallel()
+	group := newFakeStore()
+	srv := startServer(t, Config{}, group)
+	cache := dial(t, srv.Addr())
+	cache.do("HELLO", "3")
+	cache.want("+OK", "CLIENT", "TRACKING", "ON")
+	cache.want("null", "GET", "price")
+	cache.want("+OK", "CLIENT", "PAUSE", "3600000", "WRITE")
+	cache.write(frame("SET", "k", "v"))
+	waitFor(t, "the write to be held", func() bool { return srv.Stats().Blocked.Load() == 1 })
+	dial(t, startServer(t, Config{}, group).Addr()).want("+OK", "SET", "price", "1")
+	if got := cache.read(); got != `>["invalidate" ["price"]]` {
+		t.Errorf("the program was told %s", got)
 	}
 }

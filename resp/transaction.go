@@ -2,6 +2,7 @@ package resp
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -250,7 +251,20 @@ func (s *session) execReply(tx *transaction, err error) command.Reply {
 			replies = append(replies, it.reply)
 		}
 	}
+	s.trackLate(tx.queue)
 	return command.Array(replies...)
+}
+
+// trackLate is for CLIENT TRACKING in a transaction. The commands behind it were carried out before
+// it, and nobody knows whether what they have read is still true.
+func (s *session) trackLate(queue []item) {
+	x := s.tracker.Load()
+	if x == nil {
+		return
+	}
+	if i := slices.IndexFunc(queue, func(it item) bool { return it.entry.lower == "client|tracking" }); i >= 0 && needsTx(queue[i:]) {
+		s.server.tracking.forgetAll(x)
+	}
 }
 
 // track says whether what the commands read is remembered. CLIENT CACHING among them
@@ -350,12 +364,13 @@ func (s *session) execWrites(tx *transaction) error {
 	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{}
 	refusal := s.run.inTurn(exec, func() {
 		s.awaitRoomFor(tx.queue)
-		s.remember(tx.queue)
+		remembered := s.rememberInLog(tx.queue)
 		sent := time.Now()
 		results := s.propose([]command.Request{tx.request})
 		s.server.noteCommit(time.Since(sent))
 		s.noteOwn(results)
 		res, exec[0].work = results[0], results[0].Work
+		remembered(res.Index)
 		s.run.learnLabour(exec)
 	})
 	if refusal != nil {
@@ -368,7 +383,6 @@ func (s *session) execWrites(tx *transaction) error {
 	s.run.current = true
 	s.run.learn(tx.queue)
 	s.server.stats.looked(res.Looked)
-	s.rememberAt(tx.queue, res.Index) // what it wrote itself may have been told meanwhile
 	return nil
 }
 

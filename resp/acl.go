@@ -32,8 +32,10 @@ type acl struct {
 	log   aclLog
 	// unread is why the users could not be read when that was tried last, as in quarantine. No client is let in
 	// meanwhile: they may be others by now, or not known at all.
-	unread  atomic.Pointer[command.Error]
-	doubted atomic.Bool // acl_doubt.go
+	unread atomic.Pointer[command.Error]
+
+	doubted  atomic.Bool   // acl_doubt.go
+	caughtUp chan struct{} // capacity 1: the doubt may end
 
 	loading sync.Mutex
 	texts   map[string]string // what users was made of
@@ -53,7 +55,8 @@ type guesser struct {
 }
 
 func newACL() *acl {
-	return &acl{stale: make(chan struct{}, 1), failures: map[guesser]*rate.Limiter{}, guests: map[guesser]struct{}{}}
+	return &acl{stale: make(chan struct{}, 1), caughtUp: make(chan struct{}, 1),
+		failures: map[guesser]*rate.Limiter{}, guests: map[guesser]struct{}{}}
 }
 
 // user gives nil if there is none of that name.
@@ -63,14 +66,7 @@ func (s *Server) user(name string) *aclUser { return (*s.acl.users.Load())[name]
 func (s *Server) changed(touched []string) {
 	s.hub.touched(touched)
 	if touched == nil || slices.Contains(touched, aclChanges) {
-		s.acl.mayHaveChanged()
-	}
-}
-
-func (a *acl) mayHaveChanged() {
-	select {
-	case a.stale <- struct{}{}:
-	default:
+		nudge(s.acl.stale)
 	}
 }
 
@@ -84,6 +80,9 @@ func (s *Server) followACL() {
 		select {
 		case <-s.acl.stale:
 		case <-again:
+		case <-s.acl.caughtUp:
+			_ = s.endDoubt() // which is asked for again
+			continue
 		case <-s.stop:
 			return
 		}
@@ -120,7 +119,7 @@ func (s *Server) loadACL(self *session) {
 	if err != nil {
 		if a.unread.Swap(storeError(err, command.ErrUnconfirmed)) == nil {
 			s.log.Error("no RESP client is let in until the ACL users can be read", "err", err)
-			a.mayHaveChanged() // followACL may not be who has tried
+			nudge(a.stale) // followACL may not be who has tried
 		}
 		return
 	}
@@ -161,15 +160,15 @@ func (s *Server) comparePassword(u *aclUser) {
 func aclKey(name string) []byte { return append([]byte(aclPrefix), name...) }
 
 // followUser puts the new definition of the session's user in force. Who is
-// deleted or disabled loses the connection; so does who waits, unless
-// everything is allowed, and who listens to what is no longer allowed.
+// deleted or disabled loses the connection; so does whose user was doubted, who waits,
+// unless everything is allowed, and who listens to what is no longer allowed.
 func (s *session) followUser(users map[string]*aclUser, self bool) {
 	before := s.user.Load()
 	if before == nil || users[before.name] == before {
 		return
 	}
 	now := users[before.name]
-	if now != nil && now.on {
+	if now != nil && now.on && !s.server.acl.doubted.Load() {
 		// First the user, then what it hears and whether it waits: a subscription or
 		// a wait that is under way is seen here or looks at the user once more (see
 		// listen and await).
@@ -215,17 +214,33 @@ func (s *Server) hasPasswords() bool {
 
 // enter makes the connection the default user's, if no password is asked for.
 func (s *session) enter() {
-	u := s.server.user(defaultUser)
-	open := u.on && u.nopass && s.server.trusts(u, s.guard.RemoteAddr())
-	if !open && s.authenticated() { // what was answered must not count as a stranger's
+	if s.become(defaultUser, func(u *aclUser) bool { return u.on && u.nopass }) {
+		return
+	}
+	if s.authenticated() { // what was answered must not count as a stranger's
 		s.pushReplies()
 		_ = s.guard.out.awaitRoom(1)
 	}
 	s.user.Store(nil)
-	if open {
+	s.guard.setAuthenticated(false)
+}
+
+// become makes the connection a user's, if accepts lets it in by the present definition, which may be nil.
+// The session must be among the clients: a change is then seen here, or sees the session.
+func (s *session) become(name string, accepts func(*aclUser) bool) bool {
+	for {
+		u := s.server.user(name)
+		if !accepts(u) || !s.server.trusts(u, s.guard.RemoteAddr()) {
+			return false
+		}
 		s.user.Store(u)
+		if s.server.user(name) == u {
+			s.guard.setAuthenticated(true)
+			return true
+		}
+		s.user.Store(nil)
+		s.guard.setAuthenticated(false)
 	}
-	s.guard.setAuthenticated(open)
 }
 
 // logIn takes the same time and gives the same answer whether the user or the
@@ -238,20 +253,10 @@ func (s *session) logIn(name, password []byte) error {
 		s.server.log.Warn("a RESP client has to wait before it may log in: there were too many wrong passwords from its address", "addr", s.addr, "user", shown, "wait", delay)
 		s.server.pause(delay)
 	}
-	for {
-		u := s.server.user(string(name))
-		if ok := u.accepts(password); !ok || !s.server.trusts(u, s.guard.RemoteAddr()) {
-			break
-		}
-		s.user.Store(u)
-		if s.server.user(u.name) == u { // nobody changed it meanwhile
-			s.guard.setAuthenticated(true)
-			try.right()
-			s.server.acl.greet(s.guard.RemoteAddr(), name)
-			return nil
-		}
-		s.user.Store(nil)
-		s.guard.setAuthenticated(false)
+	if s.become(string(name), func(u *aclUser) bool { return u.accepts(password) }) {
+		try.right()
+		s.server.acl.greet(s.guard.RemoteAddr(), name)
+		return nil
 	}
 	s.server.stats.AuthFailures.Add(1)
 	s.server.log.Warn("a RESP client gave a wrong user or password", "addr", s.addr, "user", shown)

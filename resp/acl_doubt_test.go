@@ -41,6 +41,7 @@ func TestUsersOfANodeThatHasBeenAway(t *testing.T) {
 // awayStore is of a node that has just started: it is not current, and has told nobody of changes yet.
 type awayStore struct{ *fakeStore }
 
+func (*awayStore) Leader() string                       { return "" }
 func (*awayStore) Current() bool                        { return false }
 func (*awayStore) Watch(func([]string)) (cancel func()) { return func() {} }
 
@@ -62,4 +63,40 @@ func TestUsersOfANodeThatWasStale(t *testing.T) {
 	old.write(frame("SET", "k", "evil"))
 	old.wantClosed()
 	admin.want(`"allowed"`, "GET", "k")
+}
+
+// A password is replaced while a node is away. Somebody logs in there with the old one, or comes in without any,
+// and keeps still until the node has caught up for another client.
+func TestALoginAtANodeThatHasBeenAwayDoesNotLast(t *testing.T) {
+	t.Parallel()
+	group := newFakeStore()
+	admin := dial(t, startServer(t, Config{}, group).Addr())
+	admin.want("+OK", "ACL", "SETUSER", "shop", "on", ">leaked", "~*", "+@all")
+	admin.want("+OK", "ACL", "SETUSER", "other", "on", ">pw", "~*", "+@all")
+	away := startServer(t, Config{}, &awayStore{fakeStore: group})
+	admin.want("+OK", "ACL", "SETUSER", "shop", "resetpass", ">new")
+	admin.want("+OK", "ACL", "SETUSER", "default", ">new")
+
+	thief, stranger, other := dial(t, away.Addr()), dial(t, away.Addr()), dial(t, away.Addr())
+	thief.want("+OK", "AUTH", "shop", "leaked")
+	stranger.want("+PONG", "PING")
+	other.want("+OK", "AUTH", "other", "pw")
+	other.want("+OK", "SET", "k", "secret")
+	thief.wantClosed()
+	stranger.wantClosed()
+}
+
+// A node that has only subscribers does not doubt for ever: they stay when their password is replaced later.
+func TestDoubtEndsByItself(t *testing.T) {
+	t.Parallel()
+	group := newFakeStore()
+	group.follower = true
+	admin := dial(t, startServer(t, Config{}, group).Addr())
+	srv := startServer(t, Config{}, group)
+	listener := dial(t, srv.Addr())
+	listener.do("SUBSCRIBE", "news")
+	waitFor(t, "the doubt to end", func() bool { return !srv.acl.doubted.Load() })
+	admin.want("+OK", "ACL", "SETUSER", "default", ">new")
+	srv.loadACL(nil)
+	listener.want(`["pong" ""]`, "PING")
 }

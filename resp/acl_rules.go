@@ -18,6 +18,7 @@ const (
 	errACLAllKeys  = aclError("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an empty list of patterns")
 	errACLAllChans = aclError("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 	errACLFirstArg = aclError("Allowing first-arg of a subcommand is not supported")
+	errACLCloses   = aclError("A rule in a selector cannot end with ')'. In a pattern, write '[)]'")
 	errACLTooMuch  = aclError("The user has too many rules")
 )
 
@@ -90,9 +91,12 @@ func (u *aclUser) addSelector(c *catalog, rule string) error {
 		return errACLSyntax
 	}
 	sel := newACLSelector()
-	for _, r := range strings.Fields(inner) {
+	for _, r := range strings.FieldsFunc(inner, func(c rune) bool { return c == ' ' }) {
 		if err := sel.apply(c, r); err != nil {
 			return err
+		}
+		if strings.HasSuffix(r, ")") { // in the text that is kept, the rules behind it would be the user's own
+			return errACLCloses
 		}
 		if sel.size() > maxACLRules {
 			return errACLTooMuch
@@ -239,7 +243,7 @@ func isACLWord(s string) bool {
 func (u *aclSelector) addCommand(c *catalog, rule string) error {
 	target := rule[1:]
 	if top, rest, ok := strings.Cut(target, "|"); ok && rule[0] == '+' {
-		if strings.HasSuffix(rest, "|") || rest == "" {
+		if strings.HasSuffix(rest, "|") || rest == "" || !isACLWord(rest) {
 			return errACLSyntax
 		}
 		if i := strings.LastIndexByte(rest, '|'); i > 0 && c.named([]byte(top+"|"+rest[:i])) != nil {

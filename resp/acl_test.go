@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/storage/command"
 	goredis "github.com/redis/go-redis/v9"
 	"pgregory.net/rapid"
 )
@@ -511,4 +512,109 @@ func TestRightsAreTakenAsAWaitBegins(t *testing.T) {
 	c.wantClosed()
 	admin.want(":1", "RPUSH", "jobs", "not for bob")
 	admin.want(`"not for bob"`, "LPOP", "jobs")
+}
+
+// An admin deletes several users, himself among them: all go in one step.
+func TestUsersAreDeletedTogether(t *testing.T) {
+	t.Parallel()
+	store := newFakeStore()
+	srv := startServer(t, Config{}, store)
+	root, admin := dial(t, srv.Addr()), dial(t, srv.Addr())
+	for _, name := range []string{"admin", "shop"} {
+		root.want("+OK", "ACL", "SETUSER", name, "on", ">pw", "~*", "+@all")
+	}
+	admin.want("+OK", "AUTH", "admin", "pw")
+	before := store.Visible()
+	admin.want(":2", "ACL", "DELUSER", "admin", "nobody", "shop", "shop")
+	admin.wantClosed()
+	root.want(`["default"]`, "ACL", "USERS")
+	root.want(":0", "ACL", "DELUSER", "shop")
+	if entries := store.Visible() - before; entries != 1 {
+		t.Errorf("it took %d entries of the log", entries)
+	}
+}
+
+// askedListener calls asked whenever the server wants to know where a client is.
+type askedListener struct {
+	net.Listener
+	asked func()
+}
+
+func (l askedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return askedConn{conn, l.asked}, err
+}
+
+type askedConn struct {
+	net.Conn
+	asked func()
+}
+
+func (c askedConn) RemoteAddr() net.Addr {
+	c.asked()
+	return c.Conn.RemoteAddr()
+}
+
+// The user default is restricted just while a client becomes him, by connecting or by RESET.
+func TestRightsAreTakenAsAClientEnters(t *testing.T) {
+	t.Parallel()
+	for moment := int32(1); ; moment++ {
+		store := newFakeStore()
+		srv, err := New(Config{Addr: "127.0.0.1:0"}, store, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var moments atomic.Int32
+		srv.listener = askedListener{srv.listener, func() {
+			if moments.Add(1) == moment {
+				restrict := command.New("SET", string(aclKey(defaultUser)), "on nopass +ping")
+				store.Propose(t.Context(), []command.Request{{Commands: []command.Args{restrict}}})
+				srv.loadACL(nil)
+			}
+		}}
+		c := dial(t, serve(t, srv).Addr())
+		if c.want("+PONG", "PING"); moments.Load() < moment {
+			c.want("+RESET", "RESET")
+		}
+		if moments.Load() < moment {
+			return
+		}
+		if got := c.do("SET", "k", "v"); !strings.HasPrefix(got, "-NOPERM") {
+			t.Errorf("restricted at moment %d, he is told %s", moment, got)
+		}
+	}
+}
+
+// Users are kept as text. Whatever rules are taken, who is read from it has the same rights.
+func FuzzUserIsReadAsWritten(f *testing.F) {
+	for _, rules := range []string{
+		"on\n>pw\n~a:*\n%R~b\n&c\n+@read\n-get\n+select|0\n(~d +set)\n(%W~e\n+client|id)",
+		"~*\n(~cache:(v1) +@all -del)", "(&a) +@all -del)", "(+select|0) +get +set)", "~a)\n+select|(",
+		"+select|0 +@all ~*",
+	} {
+		f.Add(rules)
+	}
+	catalog := startServer(f, Config{}, newFakeStore()).catalog
+	rights := func(u *aclUser) (all []string) {
+		for _, sel := range append([]*aclSelector{&u.aclSelector}, u.selectors...) {
+			keys := sel.keyWords()
+			if sel.mayUseAll() {
+				keys = []string{"~*"}
+			}
+			all = append(all, fmt.Sprintf("%q %q %q", keys, sel.channels, sel.commands))
+		}
+		return append(all, fmt.Sprint(u.on, u.nopass, u.hashes))
+	}
+	f.Fuzz(func(t *testing.T, lines string) {
+		u := newACLUser("u")
+		rules, _ := joinSelectors(strings.Split(lines, "\n"))
+		for _, rule := range rules {
+			if u.apply(catalog, rule) != nil {
+				return
+			}
+		}
+		if given, read := rights(u), rights(parseACLUser(catalog, "u", u.rules())); !slices.Equal(given, read) {
+			t.Errorf("he was given\n%s\nand has\n%s", given, read)
+		}
+	})
 }

@@ -3,13 +3,11 @@ package resp
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"sort"
 	"strconv"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // maxUserName is how long the name of a user may be, in bytes.
@@ -111,114 +109,29 @@ func aclSetUser(s *session, args [][]byte) (command.Reply, error) {
 	if open != "" {
 		return command.Reply{}, command.Errorf("ERR", "Unmatched parenthesis in acl selector starting at '"+string(cut([]byte(open), maxQuoted))+"'.")
 	}
-	return command.OK, s.changeUser(name, func(u *aclUser) (*aclUser, error) {
-		if u == nil {
-			u = newACLUser(name)
-		}
+	return command.OK, s.changeUser(name, func(u *aclUser) error {
 		for _, rule := range rules {
 			if err := u.apply(s.server.catalog, rule); err != nil {
 				shown := string(cut([]byte(rule), maxQuoted))
 				if strings.ContainsAny(shown[:min(1, len(shown))], "><") {
 					shown = shown[:1] + "(redacted)"
 				}
-				return nil, command.Errorf("ERR", "Error in ACL SETUSER modifier '"+shown+"': "+err.Error())
+				return command.Errorf("ERR", "Error in ACL SETUSER modifier '"+shown+"': "+err.Error())
 			}
 		}
-		return u, nil
+		return nil
 	})
 }
 
+// aclDelUser deletes all the users, or none.
 func aclDelUser(s *session, args [][]byte) (command.Reply, error) {
 	for _, name := range args[2:] {
 		if string(name) == defaultUser {
 			return command.Reply{}, command.Errorf("ERR", "The 'default' user cannot be removed")
 		}
 	}
-	deleted := int64(0)
-	for _, name := range args[2:] {
-		err := s.changeUser(string(name), func(u *aclUser) (*aclUser, error) {
-			if u == nil {
-				return nil, errNoSuchUser
-			}
-			return nil, nil
-		})
-		switch {
-		case err == nil:
-			deleted++
-		case !errors.Is(err, errNoSuchUser):
-			return command.Reply{}, err
-		}
-	}
-	return command.Int(deleted), nil
-}
-
-var (
-	errNoSuchUser = command.Errorf("ERR", "User not found")
-	errUserBusy   = command.Errorf("ERR", "others change the same user at the same time, nothing was changed; try again")
-)
-
-// changeUser replaces a user in the whole group by what fn makes of a copy of
-// it, which is nil if there is none; nil deletes it. It is in force on this
-// node when changeUser returns, and on the others when they have applied it.
-func (s *session) changeUser(name string, fn func(u *aclUser) (*aclUser, error)) error {
-	const tries = 10
-	s.changing.Store(true)
-	defer s.changing.Store(false)
-	for range tries {
-		u, revision, err := s.storedUser(name)
-		if err != nil {
-			return err
-		}
-		if u, err = fn(u); err != nil {
-			return err
-		}
-		write := command.New("DEL", string(aclKey(name)))
-		if u != nil {
-			write = command.New("SET", string(aclKey(name)), u.rules())
-		}
-		res := s.propose([]command.Request{{
-			Commands: []command.Args{write, command.New("XADD", aclChanges, "MAXLEN", "1000", "*", "user", name, "by", s.userName())},
-			Watches:  []command.Watch{{Key: aclKey(name), Revision: revision}},
-		}})[0]
-		switch {
-		case res.Err != nil:
-			return storeError(res.Err, command.ErrUnknownOutcome)
-		case len(res.Replies) == 0:
-			continue // somebody else changed it just now
-		}
-		for _, r := range res.Replies {
-			if err := r.Err(); err != nil {
-				return err
-			}
-		}
-		s.server.loadACL(s)
-		return nil
-	}
-	return errUserBusy
-}
-
-// storedUser gives a copy of a user as the group has it, and the revision of
-// its key.
-func (s *session) storedUser(name string) (u *aclUser, revision uint64, err error) {
-	if err := s.readIndex(); err != nil {
-		return nil, 0, notCaughtUp(err, true)
-	}
-	err = s.server.store.View(func(tx *keyspace.Tx) error {
-		tx.Select(0)
-		revision = tx.Revision(aclKey(name))
-		rules, ok, err := tx.Get(aclKey(name))
-		if ok {
-			u = parseACLUser(s.server.catalog, name, string(rules))
-		}
-		return err
-	})
-	if err != nil {
-		return nil, 0, storeError(err, command.ErrUnconfirmed)
-	}
-	if u == nil && name == defaultUser {
-		u = impliedDefault(s.server.config.Password)
-	}
-	return u, revision, nil
+	deleted, err := s.deleteUsers(args[2:])
+	return command.Int(deleted), err
 }
 
 // aclDryRun answers as the call would be judged.

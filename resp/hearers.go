@@ -138,10 +138,7 @@ func (f *flusher) take(told *hearers) {
 	f.mu.Lock()
 	f.all = append(f.all, *told...)
 	f.mu.Unlock()
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	nudge(f.wake)
 }
 
 func (f *flusher) run(stop <-chan struct{}) {

@@ -39,10 +39,7 @@ func (b *backlog) comes(n int64) {
 
 // tell makes the housekeeper look now.
 func (b *backlog) tell() {
-	select {
-	case b.over <- struct{}{}:
-	default:
-	}
+	nudge(b.over)
 }
 
 // keepHouse looks at all connections now and then: those that are idle for too

@@ -41,10 +41,7 @@ type waiter struct {
 func (w *waiter) queue(key string) queueName { return queueName{w.db, key, w.typ, w.group} }
 
 func (w *waiter) wake() {
-	select {
-	case w.woken <- struct{}{}:
-	default:
-	}
+	nudge(w.woken)
 }
 
 func newHub() *hub {

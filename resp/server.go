@@ -238,6 +238,14 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
+// nudge wakes who receives from a channel of capacity 1, unless that is done already.
+func nudge(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // pause waits for d, or until the server closes.
 func (s *Server) pause(d time.Duration) {
 	t := time.NewTimer(d)
@@ -299,6 +307,7 @@ func (s *Server) welcome(conn redcon.Conn) bool {
 	s.mu.Lock()
 	s.sessions[c.id] = c
 	s.mu.Unlock()
+	c.enter()
 	if s.stopping() {
 		guard.stopReading()
 	}

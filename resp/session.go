@@ -97,7 +97,6 @@ func newSession(server *Server, guard *guardConn, id int64) *session {
 	if guard.socket != nil {
 		guard.socket.Serve(s.ready)
 	}
-	s.enter()
 	return s
 }
 

@@ -15,6 +15,9 @@ func (s *Server) watchGroup(now time.Time) {
 	led, stale := s.store.Leader() != "", s.store.Stale()
 	s.tracking.watchGroup(led && !stale)
 	if !stale {
+		if led {
+			s.askAboutDoubt()
+		}
 		return
 	}
 	s.acl.doubted.Store(true)

@@ -141,6 +141,8 @@ type batcher struct {
 	copies copyWindow
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
 	copied chan struct{}
+	// stamped is closed when the last entry that was given its time has landed, or never will; nil: there was none.
+	stamped atomic.Pointer[chan struct{}]
 	// heavy is what rows.Heavy was when the last entry was taken, and padded when the one before.
 	heavy, padded int64
 
@@ -172,10 +174,11 @@ func (b *batcher) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		items, copies := scratch.items, scratch.load.copies
+		items, copies, done := scratch.items, scratch.load.copies, *b.stamped.Load()
 		select {
 		case b.held <- struct{}{}:
 		case <-ctx.Done():
+			close(done)
 			return context.Cause(ctx)
 		}
 		b.underWay.Add(int64(items))
@@ -185,15 +188,11 @@ func (b *batcher) run(ctx context.Context) error {
 		b.bytes.Add(uint64(len(entry)))
 		b.pad(len(entry))
 		future := b.raft.ApplyLog(raft.Log{Data: entry}, 0)
-		var copied chan struct{}
 		if copies > 0 {
-			copied = make(chan struct{})
-			b.copied = copied
+			b.copied = done
 		}
 		go func() {
-			if copied != nil {
-				defer close(copied)
-			}
+			defer close(done)
 			if err := future.Error(); err != nil {
 				cancel(err)
 			}
@@ -207,6 +206,27 @@ func (b *batcher) run(ctx context.Context) error {
 			default:
 			}
 		}()
+	}
+}
+
+// stamp gives the next entry its time.
+func (b *batcher) stamp() int64 {
+	done := make(chan struct{})
+	b.stamped.Store(&done) // first: who has read a later time finds it
+	return b.clock.now()
+}
+
+// awaitStamped waits for all entries with commands that have their time by now.
+func (b *batcher) awaitStamped(ctx context.Context) error {
+	done := b.stamped.Load()
+	if done == nil {
+		return nil
+	}
+	select {
+	case <-*done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
@@ -346,7 +366,7 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 		parts = append(parts, c.data)
 	}
 	parts = append(parts, s.own)
-	entry := raftfsm.EncodeParts(b.clock.now(), newSeed(), s.items, parts)
+	entry := raftfsm.EncodeParts(b.stamp(), newSeed(), s.items, parts)
 	b.metrics.entryCommands.Update(float64(s.load.commands))
 	b.metrics.entryBytes.Update(float64(len(entry)))
 	if cap(s.own) > 4*b.limits.EntryBytes {

@@ -55,6 +55,8 @@ type Node struct {
 	broadcasts *broadcasts
 
 	reads       *readIndexer // for readers on this member
+	settles     *readIndexer // see SettleTime
+	settled     atomic.Int64 // what that has found last, ms since 1970
 	leaderRound *readIndexer // for followers, while this member leads
 
 	complaints       *recentTexts
@@ -206,7 +208,7 @@ func prepare(opts Options, id folder.Identity) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.clock = newLeaderClock(n.log, opts.wall)
 	n.routes = newRoutes(n.metrics.leaderChanges.Inc)
-	n.reads, n.leaderRound = newReadIndexer(n.readRound), newReadIndexer(n.leaderReadIndex)
+	n.reads, n.settles, n.leaderRound = newReadIndexer(n.readRound), newReadIndexer(n.settleRound), newReadIndexer(n.leaderReadIndex)
 	creds, err := n.credentials()
 	if err != nil {
 		return nil, err
@@ -288,6 +290,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.background(func() { n.keepingUp(n.ctx) })
 	n.background(func() { n.reads.serve(n.ctx) })
 	n.background(func() { n.tellReaders() })
+	n.background(func() { n.settles.serve(n.ctx) })
 	n.background(func() { n.leaderRound.serve(n.ctx) })
 	n.background(func() { n.checkpointing(n.ctx) })
 	n.background(func() { n.attending(n.ctx) })

@@ -63,20 +63,40 @@ func (n *Node) View(fn func(tx *keyspace.Tx) error) error {
 	if err := n.admits(); err != nil {
 		return err
 	}
-	promised := n.applied.index.Load()
+	promised := n.promise()
 	return n.db.View(func(rows storage.Reader, st storage.State) error {
-		if st.Index < promised {
-			return errReseeding
-		}
 		tx, _ := n.readers.Get().(*keyspace.Tx)
 		if tx == nil {
 			tx = new(keyspace.Tx)
 		}
-		tx.RenewReader(rows, n.readTime.at(st.Clock))
-		err := fn(tx)
+		err := n.show(tx, promised, rows, &st)
+		if err == nil {
+			err = fn(tx)
+		}
 		n.readers.Put(tx)
 		return err
 	})
+}
+
+// promise is what a reader may count on. It is taken before he is shown the rows.
+type promise struct {
+	settled int64
+	index   uint64
+}
+
+func (n *Node) promise() promise {
+	settled := n.settled.Load() // first: it holds of what was applied before
+	return promise{settled, n.Applied()}
+}
+
+// show makes tx a reader of rows, if these keep the promise.
+func (n *Node) show(tx *keyspace.Tx, p promise, rows storage.Reader, st *storage.State) error {
+	if st.Index < p.index {
+		return errReseeding
+	}
+	tx.RenewReader(rows, n.readTime.at(st.Clock))
+	tx.SettledAt(max(st.Clock, p.settled))
+	return nil
 }
 
 // errReseeding is told to readers while the table is one of an earlier entry than
@@ -107,15 +127,16 @@ func (n *Node) WalkInLine(await storage.AwaitSeat, fn func(tx *keyspace.Tx) erro
 
 // walker shows fn the rows if the member serves, and they are no older than those it has now.
 func (n *Node) walker(fn func(tx *keyspace.Tx) error) func(storage.Reader, storage.State) error {
-	promised := n.applied.index.Load() // before: what is written from now on is not seen
+	promised := n.promise()
 	return func(rows storage.Reader, st storage.State) error {
 		if err := n.admits(); err != nil {
 			return err
 		}
-		if st.Index < promised {
-			return errReseeding
+		tx := new(keyspace.Tx)
+		if err := n.show(tx, promised, rows, &st); err != nil {
+			return err
 		}
-		return fn(keyspace.NewReader(rows, n.readTime.at(st.Clock)))
+		return fn(tx)
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -150,37 +151,42 @@ func (n *Node) tellReaders() {
 	}
 }
 
-// readRound asks until there is an answer or time is up.
+// readRound is a round of those who call ReadIndex.
 func (n *Node) readRound() (uint64, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.opt.Timing.Propose)
 	defer cancel()
+	point, err := n.askReadPoint(ctx, readPointArgs{})
+	return point.Index, err
+}
+
+// askReadPoint asks until there is an answer or ctx ends.
+func (n *Node) askReadPoint(ctx context.Context, args readPointArgs) (readPoint, error) {
 	n.metrics.readRounds.Inc()
 	for {
 		r := n.routes.get()
-		index, err := n.readRoundBy(ctx, r)
+		point, err := n.readPointBy(ctx, r, args)
 		if err == nil {
-			return index, nil
+			n.leaderApplied.Store(cmp.Or(point.Applied, point.Index))
+			return point, nil
 		}
 		select {
 		case <-r.changed:
 		case <-time.After(routeBackoff):
 		case <-ctx.Done():
-			return 0, errUnconfirmed
+			return readPoint{}, errUnconfirmed
 		}
 	}
 }
 
-func (n *Node) readRoundBy(ctx context.Context, r route) (uint64, error) {
+func (n *Node) readPointBy(ctx context.Context, r route, args readPointArgs) (point readPoint, err error) {
 	switch r.leader {
 	case "":
-		return 0, errUnconfirmed
+		return point, errUnconfirmed
 	case n.id.NodeID:
-		index, err := n.leaderReadIndex()
-		if err == nil {
+		if point, err = n.leaderReadPoint(ctx, args, n.leaderReadIndex); err == nil {
 			n.readTime.hear(n.clock.now(), 0)
-			n.leaderApplied.Store(n.Applied())
 		}
-		return index, err
+		return point, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*n.opt.Timing.Election)
 	defer cancel()
@@ -191,20 +197,22 @@ func (n *Node) readRoundBy(ctx context.Context, r route) (uint64, error) {
 		case <-ctx.Done():
 		}
 	}()
-	var point readPoint
 	asked := time.Now()
-	err := n.calls.call(ctx, r.leader, callReadPoint, nil, &point)
+	err = n.calls.call(ctx, r.leader, callReadPoint, args, &point)
 	if e := (*fault.Error)(nil); errors.As(err, &e) && e.Code == fault.Invalid { // an older version
-		var index uint64
-		err = n.calls.call(ctx, r.leader, callReadIndex, nil, &index)
-		n.leaderApplied.Store(index)
-		return index, err
+		point.Clock = n.readClock()
+		err = n.calls.call(ctx, r.leader, callReadIndex, nil, &point.Index)
+		return point, err
 	}
 	if err == nil {
 		n.readTime.hear(point.Clock, time.Since(asked))
-		n.leaderApplied.Store(cmp.Or(point.Applied, point.Index))
 	}
-	return point.Index, err
+	return point, err
+}
+
+// readPointArgs are not looked at by older versions.
+type readPointArgs struct {
+	Settled bool `json:"settled,omitempty"` // see SettleTime
 }
 
 // readPoint is what a read must not be before: a log index, and a time, in ms
@@ -281,22 +289,26 @@ func (n *Node) leaderReadIndex() (uint64, error) {
 
 var errNotLeader = fault.New(fault.NotLeader, "this member does not lead the group")
 
-// answerReadIndex serves a follower; many of its reads share one call.
-func (n *Node) answerReadIndex(_ context.Context, peer string, _ []byte) (any, error) {
+// readIndexFor serves a follower; many of its reads share one call.
+func (n *Node) readIndexFor(peer string) (uint64, error) {
 	if n.lead.term.Load() == 0 || !n.follows(peer) {
-		return nil, errNotLeader
+		return 0, errNotLeader
 	}
 	n.news.want()
 	return n.leaderRound.index(n.ctx)
 }
 
+func (n *Node) answerReadIndex(_ context.Context, peer string, _ []byte) (any, error) {
+	return n.readIndexFor(peer)
+}
+
 // answerReadPoint is answerReadIndex with the time.
-func (n *Node) answerReadPoint(ctx context.Context, id string, args []byte) (any, error) {
-	index, err := n.answerReadIndex(ctx, id, args)
-	if err != nil {
-		return nil, err
+func (n *Node) answerReadPoint(ctx context.Context, peer string, body []byte) (any, error) {
+	var args readPointArgs
+	if err := json.Unmarshal(body, &args); err != nil {
+		return nil, fault.New(fault.Invalid, "the call cannot be read")
 	}
-	return readPoint{index.(uint64), n.clock.now(), n.Applied()}, nil
+	return n.leaderReadPoint(ctx, args, func() (uint64, error) { return n.readIndexFor(peer) })
 }
 
 // confirmLead returns nil if this member has led the group, in a term, at a moment after asked, a time of

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -357,8 +358,9 @@ func (s *session) resolveLastIDs(e *entry, args [][]byte) ([][]byte, error) {
 	}
 	keys := e.keys(args)
 	ids := len(args) - len(keys)
-	out := append([][]byte{}, args...)
-	err := s.server.store.View(func(tx *keyspace.Tx) error {
+	var out [][]byte
+	err := s.certainly(s.server.store.View, func(tx *keyspace.Tx) error {
+		out = slices.Clone(args)
 		tx.Select(s.dbIndex())
 		for i, key := range keys {
 			switch string(args[ids+i]) {
@@ -375,6 +377,9 @@ func (s *session) resolveLastIDs(e *entry, args [][]byte) ([][]byte, error) {
 				return err
 			}
 			out[ids+i] = []byte(strconv.FormatUint(last.Ms, 10) + "-" + strconv.FormatUint(last.Seq, 10))
+		}
+		if s.presumed(tx) {
+			return errPresumed
 		}
 		return nil
 	})

@@ -137,6 +137,7 @@ func (s *session) remove(w *waiter, items []item) command.Reply {
 func (s *session) duePop(e *entry, args [][]byte, w *waiter, comes bool) [][]byte {
 	due := map[string]bool{}
 	_ = s.server.store.View(func(tx *keyspace.Tx) error {
+		tx.PresumeNothing() // the log tells whether it has expired
 		tx.Select(s.dbIndex())
 		for _, key := range w.keys {
 			switch tx.Type([]byte(key)) {

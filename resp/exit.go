@@ -33,7 +33,7 @@ const (
 // room for the replies that it has left in items.
 func (s *session) walk(items []item, fn func(tx *keyspace.Tx) error) error {
 	s.depart() // those who have seats may need the room
-	return s.server.store.WalkInLine(s.awaitSeat, fn, func() {
+	awaitRoom := func() {
 		bytes := 0
 		for i := range items {
 			bytes += items[i].reply.Size()
@@ -41,7 +41,8 @@ func (s *session) walk(items []item, fn func(tx *keyspace.Tx) error) error {
 		if bytes >= longReply {
 			s.awaitExit(bytes)
 		}
-	})
+	}
+	return s.certainly(func(fn func(*keyspace.Tx) error) error { return s.server.store.WalkInLine(s.awaitSeat, fn, awaitRoom) }, fn)
 }
 
 // awaitSeat waits behind others who read much, for as long as the client does: one that has

@@ -245,6 +245,8 @@ func (f *fakeStore) ReadIndex(ctx context.Context) error {
 	return f.readErr
 }
 
+func (f *fakeStore) SettleTime(ctx context.Context) error { return f.ReadIndex(ctx) }
+
 func (f *fakeStore) View(fn func(tx *keyspace.Tx) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

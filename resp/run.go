@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -341,12 +342,14 @@ func (s *session) catchUp() error {
 
 // readIndex and propose are those of the Store. Commands that came together wait for a
 // leader together: without that each of a pipeline would wait in its turn.
-func (s *session) readIndex() error {
+func (s *session) readIndex() error { return s.awaitGroup(s.server.store.ReadIndex) }
+
+func (s *session) awaitGroup(catchUp func(context.Context) error) error {
 	if s.leaderless {
 		return command.ErrUnconfirmed
 	}
 	began, doubted := s.server.stopwatch(), s.server.acl.doubted.Load()
-	err := s.server.store.ReadIndex(s.server.requests.context())
+	err := catchUp(s.server.requests.context())
 	s.noteWait(began, err)
 	if err == nil && doubted {
 		return s.settleDoubt()
@@ -454,7 +457,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 			continue
 		}
 		tx.Forget()
-		if !tx.Within(shortWalk, func() { began, found = r.s.readUncounted(tx, it, began) }) {
+		if !tx.Within(shortWalk, func() { began, found = r.s.read(tx, it, began) }) || r.s.presumed(tx) {
 			return nil
 		}
 		size := it.reply.Size()
@@ -478,7 +481,11 @@ func (r *run) readLong(items []item) error {
 			load(tx, items[:min(len(items), viewReads)])
 		}
 		it := &items[0]
-		r.s.read(tx, it, r.s.server.stopwatch())
+		_, found := r.s.read(tx, it, r.s.server.stopwatch())
+		if r.s.presumed(tx) {
+			return errPresumed
+		}
+		r.s.countLookups(tx, it, found)
 		r.held += it.reply.Size()
 		return nil
 	})
@@ -496,15 +503,8 @@ func load(tx *keyspace.Tx, items []item) {
 }
 
 // read runs one read command, which counts from began on, and tells when it
-// ended, both by the stopwatch.
-func (s *session) read(tx *keyspace.Tx, it *item, began time.Duration) (ended time.Duration) {
-	ended, found := s.readUncounted(tx, it, began)
-	s.countLookups(tx, it, found)
-	return ended
-}
-
-// readUncounted is read for who counts later what was found.
-func (s *session) readUncounted(tx *keyspace.Tx, it *item, began time.Duration) (ended time.Duration, found keyspace.Tally) {
+// ended, both by the stopwatch. What it has found is for countLookups, if its reply stands.
+func (s *session) read(tx *keyspace.Tx, it *item, began time.Duration) (ended time.Duration, found keyspace.Tally) {
 	tx.Select(it.entry.spec.Database(it.db))
 	s.tx.reads(tx, it)
 	tx.Tally() // of the command before

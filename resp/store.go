@@ -25,6 +25,9 @@ type Store interface {
 	// ReadIndex waits until this node's state holds everything that was
 	// committed anywhere before the call.
 	ReadIndex(ctx context.Context) error
+	// SettleTime is ReadIndex, and the settled time of readers is not before the call
+	// then: see keyspace.Tx.Presumed.
+	SettleTime(ctx context.Context) error
 	// Leader is who leads the group as far as this node knows; empty: nobody does,
 	// and Propose and ReadIndex wait.
 	Leader() string

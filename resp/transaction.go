@@ -409,7 +409,7 @@ func (s *session) execReads(tx *transaction) error {
 			return err
 		})
 	}
-	if !done && err == nil {
+	if !done && err == nil || errors.Is(err, errPresumed) {
 		err = s.walk(tx.queue, func(view *keyspace.Tx) error {
 			found, err := s.readTogether(view, tx)
 			s.countTogether(view, tx, found)
@@ -444,9 +444,12 @@ func (s *session) readTogether(view *keyspace.Tx, tx *transaction) (found []keys
 			it.reply = command.Fail(command.ErrReplyTooLarge)
 		default:
 			view.Forget()
-			began, found[i] = s.readUncounted(view, it, began)
+			began, found[i] = s.read(view, it, began)
 			size += it.reply.Size()
 		}
+	}
+	if s.presumed(view) {
+		return nil, errPresumed
 	}
 	return found, nil
 }

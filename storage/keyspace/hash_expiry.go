@@ -61,8 +61,6 @@ type timedField struct {
 	at           int64
 }
 
-func (t *Tx) past(at int64) bool { return at != 0 && at <= t.now }
-
 // fields gives those of a small hash, but for those whose time has come.
 func (t *Tx) fields(o *object) []timedField {
 	out := make([]timedField, 0, o.count)
@@ -209,7 +207,7 @@ func (t *Tx) dueFields(o *object, fn func(field []byte) bool) (next int64) {
 	end := storage.EndOf(appendID(nil, rowField, o.id))
 	t.ascendRows(from, end, func(k, _ []byte) bool {
 		at := int64(binary.BigEndian.Uint64(k[10:]))
-		if at <= t.now && fn(k[fieldAtHead:]) {
+		if t.past(at) && fn(k[fieldAtHead:]) {
 			return true
 		}
 		next = at

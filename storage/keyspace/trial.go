@@ -25,17 +25,18 @@ func (w *trial) SetRoom(int, storage.Room)                             { w.chang
 func (w *trial) Look(from, to []byte, fn func(key, value []byte) bool) { w.Ascend(from, to, fn) }
 
 // Try calls fn, which writes to w. It is ended where it would change something,
-// and Try says whether it would. w is at the instant of t, a reader; it is the zero
+// and Try says whether it would, or might: see Presumed. w is at the instant of t, a reader; it is the zero
 // Tx, or was used by Try before.
 func (t *Tx) Try(w *Tx, fn func()) (changes bool) {
 	rows := trial{Reader: t.rows}
 	var hash storage.Hash
 	w.Renew(&rows, t.now, 0, &hash)
+	w.unsettled = t.unsettled
 	defer func() {
 		if rows.changed { // else a panic is somebody else's
 			changes = recover() != nil
 		}
 	}()
 	fn()
-	return false
+	return w.presumed
 }

@@ -106,6 +106,9 @@ type Tx struct {
 	hash  *storage.Hash
 	db    uint8
 
+	unsettled int64 // ms by which now is later than the settled time (time.go)
+	presumed  bool
+
 	objects  uint64             // objects named by this Tx so far
 	cache    map[string]*object // writers: by meta row, as stored
 	made     objects            // writers: those in cache
@@ -225,9 +228,6 @@ func (t *Tx) Select(db uint8) { t.db = db % Databases }
 // DB is the database that the keys are in.
 func (t *Tx) DB() uint8 { return t.db }
 
-// Now is the Tx's time in ms since 1970.
-func (t *Tx) Now() int64 { return t.now }
-
 // Touched gives the keys of streams, lists and sorted sets that got entries,
 // elements or members or appeared under another name, and of streams that went
 // away, since the last call (for whoever waits for them), and forgets them. A
@@ -293,11 +293,6 @@ func (t *Tx) loadIn(slot int, key []byte) *object {
 	t.cache[unsafe.String(unsafe.SliceData(o.row), len(o.row))] = o // nobody changes a row's key
 	t.budget.open(o)
 	return o
-}
-
-// expired says whether the time of an object has come, or of all its fields.
-func (t *Tx) expired(o *object) bool {
-	return (o.expire != 0 && o.expire <= t.now) || (o.timed != 0 && o.timed == o.count && o.lastDue <= t.now)
 }
 
 // find gives the object at a key, or nil if it does not exist for this Tx.

@@ -193,16 +193,13 @@ func (t *Tx) withoutExpired(slot int, keys [][]byte) [][]byte {
 	}
 	most := dueForALook * len(keys)
 	due := t.dueKeys(rowExpiry, slot, most)
-	if len(due) == most {
-		return slices.DeleteFunc(keys, func(key []byte) bool {
-			o := t.peek(slot, key)
-			return t.expired(&o)
-		})
-	}
 	slices.SortFunc(due, bytes.Compare)
 	return slices.DeleteFunc(keys, func(key []byte) bool {
-		_, is := slices.BinarySearchFunc(due, key, bytes.Compare)
-		return is
+		if _, named := slices.BinarySearchFunc(due, key, bytes.Compare); !named && len(due) < most {
+			return false
+		}
+		o := t.peek(slot, key)
+		return t.expired(&o)
 	})
 }
 

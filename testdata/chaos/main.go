@@ -263,6 +263,7 @@ func (b *battery) players(seed uint64, prefix string, n uint64) ([]*player, erro
 		&mortals{prefix: prefix + ":expiry"},
 		&news{channel: prefix + ":news"},
 		&caches{prefix: prefix + ":cache"},
+		&leases{prefix: prefix + ":lease"},
 	} {
 		p := &player{workload: l, history: &history{}}
 		for k := range b.clients {

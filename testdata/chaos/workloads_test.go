@@ -132,6 +132,24 @@ func TestMortalsAreChecked(t *testing.T) {
 	}
 }
 
+func TestLeasesAreChecked(t *testing.T) {
+	did := func(what string, v any) op { return op{Key: "l", Do: what, How: done, Out: []any{v}} }
+	for _, c := range []struct {
+		name string
+		ops  []op
+		want string
+	}{
+		{"renewed", []op{did("get", "v"), did("renew", "v")}, ""},
+		{"too late", []op{did("get", nil), did("renew", nil)}, ""},
+		{"comes back", []op{did("get", nil), did("renew", "v")}, "was seen gone"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			_, err := (&leases{}).check(c.ops)
+			found(t, err, c.want)
+		})
+	}
+}
+
 // The patches fit the sources as they are, and so do those that break them. That the program can be built of
 // them shows when the battery runs: the first time it takes minutes.
 func TestPatchesFit(t *testing.T) {

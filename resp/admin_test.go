@@ -48,7 +48,7 @@ func TestOperatorListsAndKillsClients(t *testing.T) {
 // INFO has what clients and monitoring look for.
 func TestInfo(t *testing.T) {
 	status := func() Status {
-		return Status{NodeID: "n1", Role: "follower", Leader: "n2", Term: 7, Commit: 100, Applied: 99, StateHash: "00ff", Epoch: "e1", Members: 3, DiskBytes: 4096}
+		return Status{NodeID: "n1", Role: "follower", Leader: "n2", Term: 7, Commit: 100, Applied: 99, StateHash: "00ff", Epoch: "e1", Members: 3, Voters: 3, DiskBytes: 4096}
 	}
 	srv := startServer(t, Config{Status: status, Others: func() int { return 1 }, Version: "1.2.3"}, newFakeStore())
 	c := dial(t, srv.Addr())
@@ -386,4 +386,27 @@ func TestAcceptErrorsAreRetried(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
+}
+
+// Nobody waits for the disks of members without a vote.
+func TestWaitCountsVotersOnly(t *testing.T) {
+	t.Parallel()
+	c := dial(t, startServer(t, Config{Status: func() Status { return Status{Members: 3, Voters: 1} }}, newFakeStore()).Addr())
+	c.want("+OK", "SET", "k", "v")
+	c.want(":0", "WAIT", "1", "0")
+	c.want("[:1 :0]", "WAITAOF", "1", "1", "0")
+}
+
+// A proxy has put the two connections of a program on different nodes. What it says of the one at the other's node
+// fails, and does not concern a stranger there.
+func TestAClientsIDMeansNothingAtAnotherNode(t *testing.T) {
+	t.Parallel()
+	group := newFakeStore()
+	one, other := startServer(t, Config{}, group), startServer(t, Config{}, group)
+	stranger := dial(t, other.Addr())
+	stranger.want("+PONG", "PING")
+	id, program := dial(t, one.Addr()).do("CLIENT", "ID")[1:], dial(t, other.Addr())
+	program.want("-ERR The client ID you want redirect to does not exist", "CLIENT", "TRACKING", "ON", "REDIRECT", id)
+	program.want(":0", "CLIENT", "KILL", "ID", id)
+	stranger.want("+PONG", "PING")
 }

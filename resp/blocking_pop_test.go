@@ -284,7 +284,7 @@ func TestAShortWaitWithoutALeader(t *testing.T) {
 // Of an element that may have been removed nobody is told that none came.
 func TestAnElementThatMayBeGone(t *testing.T) {
 	store := newFakeStore()
-	srv := startServer(t, Config{Status: func() Status { return Status{Members: 3} }}, store)
+	srv := startServer(t, Config{Status: func() Status { return Status{Voters: 3} }}, store)
 	c := dial(t, srv.Addr())
 	c.want(":1", "RPUSH", "q", "x")
 	store.mu.Lock()

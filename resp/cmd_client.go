@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -135,7 +136,7 @@ func (s *session) describe(input int) string {
 	now := time.Now()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
 		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		s.id, s.addr, s.laddr, s.id, name, int64(now.Sub(s.since).Seconds()), int64(s.idle().Seconds()), flags, s.db.Load(),
+		s.id, s.addr, s.laddr, s.id%math.MaxInt32, name, int64(now.Sub(s.since).Seconds()), int64(s.idle().Seconds()), flags, s.db.Load(),
 		heard[byChannel], heard[byPattern], heard[byShard], queued,
 		input, s.txBytes.Load(), s.guard.out.waiting(), s.memory(), last, s.userName(), s.redirection(), s.proto.Load(), libName, libVer)
 }

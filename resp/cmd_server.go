@@ -102,7 +102,7 @@ func (s *session) confirmed(args [][]byte) (command.Reply, error) {
 		return command.Int(0), nil
 	}
 	st, _ := s.server.status()
-	return command.Int(int64(st.Members / 2)), nil
+	return command.Int(int64(st.Voters / 2)), nil
 }
 
 func positiveArg(arg []byte) (int64, error) {

@@ -106,6 +106,7 @@ type Status struct {
 	StateHash string // over all rows, in hexadecimal
 	Epoch     string // of the group
 	Members   int    // nodes in the group
+	Voters    int    // those of them of which a majority has each write
 	DiskBytes int64  // size of the data on disk
 	Expired   int64  // keys that this node's state machine has removed since the start because their time had come
 }

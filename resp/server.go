@@ -117,6 +117,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.labour = newGate(labourWidth, 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
+	s.lastID.Store(firstClientID())
 	s.memory.atStart = readMemory().heap
 	s.stop, s.drained = make(chan struct{}), make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -80,6 +80,10 @@ type session struct {
 	libVer   string
 }
 
+// firstClientID is where a server begins to count its connections: far from where other nodes and earlier starts
+// do. Behind a proxy an id is soon used at another one, where it must not be a stranger's. Numbers of JavaScript hold it.
+func firstClientID() int64 { return rand.Int64N(1e12) }
+
 func newSession(server *Server, guard *guardConn, id int64) *session {
 	s := &session{
 		server: server,

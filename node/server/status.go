@@ -11,7 +11,7 @@ func (s *server) respStatus() resp.Status {
 	st := s.member.Local()
 	out := resp.Status{
 		NodeID: st.NodeID, Role: st.Role, Leader: st.Leader, Term: st.Term, Commit: st.Commit,
-		Applied: st.Applied, StateHash: st.StateHash, Members: len(st.Members), DiskBytes: st.DataBytes,
+		Applied: st.Applied, StateHash: st.StateHash, Members: len(st.Members), Voters: st.Voters, DiskBytes: st.DataBytes,
 		Expired: s.member.ExpiredKeys(),
 	}
 	if s.member.LongEntry() == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -97,6 +98,27 @@ func (s *Server) sessionAgent(ctx context.Context, hash string) (agent core.Agen
 		return ok, err
 	})
 	return agent, ok, err
+}
+
+// watchSession looks at the caller's session once more, if he has one, and gives core.WatchSession. Hashing may
+// have taken seconds since he was let in, and a socket was let in hours ago.
+func (s *Server) watchSession(c *call) (watches []command.Watch, err error) {
+	if c.agent == nil {
+		return nil, nil
+	}
+	err = s.node.View(func(tx *keyspace.Tx) error {
+		switch session, ok, err := core.GetSession(tx, c.session); {
+		case err != nil:
+			return err
+		case !ok:
+			return errSession()
+		case c.agent.Role == core.RoleAdmin && session.Agent.Role != core.RoleAdmin:
+			return problem(codeForbidden, "this call was let in as an admin's, and you are none any more; nothing was changed")
+		}
+		watches = core.WatchSession(tx, c.session, c.agent.ID)
+		return nil
+	})
+	return watches, err
 }
 
 // newAgentToken makes an opaque token of 256 random bits. Only its hash is

@@ -89,7 +89,7 @@ func (s *Server) gate(ctx *fasthttp.RequestCtx, who access) (*call, error) {
 	}
 	if err := s.authenticate(ctx, c, who); err != nil {
 		// Trying tokens costs as much as calling without one.
-		if limited := s.limits.address.check(c.addr.String(), s.now()); limited != nil {
+		if limited := s.limits.address.check(c.origin(), s.now()); limited != nil {
 			return nil, limited
 		}
 		return nil, err
@@ -128,7 +128,7 @@ func (s *Server) limit(c *call) error {
 	case c.visitor != nil:
 		return s.limits.visitor.check(c.visitor.Visitor, s.now())
 	}
-	return s.limits.address.check(c.addr.String(), s.now())
+	return s.limits.address.check(c.origin(), s.now())
 }
 
 // waitForIndex waits until this node has applied what the client has seen on
@@ -153,22 +153,26 @@ func (s *Server) waitForIndex(ctx *fasthttp.RequestCtx) error {
 	return nil
 }
 
-// propose carries commands out as one unit and gives their replies.
+// propose carries commands out as one unit and gives their replies: an agent's only if his session is good in that step.
 func (s *Server) propose(ctx context.Context, c *call, commands ...command.Args) ([]command.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeWait)
 	defer cancel()
-	results := s.node.Propose(ctx, []command.Request{{Commands: commands}})
-	if len(results) != 1 {
-		return nil, fmt.Errorf("proposing: %d results for one request", len(results))
+	for {
+		watches, err := s.watchSession(c)
+		if err != nil {
+			return nil, err
+		}
+		result := s.node.Propose(ctx, []command.Request{{Commands: commands, Watches: watches}})[0]
+		switch {
+		case result.Err != nil:
+			return nil, result.Err
+		case len(result.Replies) == len(commands):
+			c.index = max(c.index, result.Index)
+			return result.Replies, nil
+		case len(watches) == 0:
+			return nil, fmt.Errorf("proposing: %d replies to %d commands", len(result.Replies), len(commands))
+		}
 	}
-	if err := results[0].Err; err != nil {
-		return nil, err
-	}
-	if len(results[0].Replies) != len(commands) {
-		return nil, fmt.Errorf("proposing: %d replies to %d commands", len(results[0].Replies), len(commands))
-	}
-	c.index = max(c.index, results[0].Index)
-	return results[0].Replies, nil
 }
 
 // builder is one of core's typed commands.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"hash/maphash"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -43,6 +44,14 @@ const (
 	// refill a bucket in less.
 	bucketIdle = 10 * time.Minute
 )
+
+// origin is the caller's address as limits count it. With IPv6 that is his network, in which he may take any.
+func (c *call) origin() string {
+	if c.addr.Is6() {
+		return netip.PrefixFrom(c.addr, 64).Masked().String()
+	}
+	return c.addr.String()
+}
 
 // limiter holds one bucket a key, in shards, and forgets those not used.
 type limiter struct {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -42,10 +43,10 @@ type loginAnswer struct {
 
 func (s *Server) login(ctx context.Context, c *call, in *loginInput) (*reply[loginAnswer], error) {
 	now := s.now()
-	if err := s.limits.loginFrom.check(c.addr.String(), now); err != nil {
+	if err := s.limits.loginFrom.check(c.origin(), now); err != nil {
 		return nil, err
 	}
-	if err := s.limits.login.check(in.Body.Login+"\x00"+c.addr.String(), now); err != nil {
+	if err := s.limits.login.check(in.Body.Login+"\x00"+c.origin(), now); err != nil {
 		return nil, err
 	}
 	if err := s.catchUpToWrite(ctx); err != nil { // or the password of before would do here
@@ -62,13 +63,24 @@ func (s *Server) login(ctx context.Context, c *call, in *loginInput) (*reply[log
 		return nil, err
 	}
 	if !ok {
-		return nil, problem(codeUnauthorized, "login or password is wrong")
+		return nil, errLogin()
 	}
 	if credentials.Agent.Disabled {
 		return nil, problem(codeAgentDisabled, "this account is disabled; an admin can enable it again")
 	}
-	return s.begin(ctx, c, credentials.Agent.ID)
+	session, err := s.begin(ctx, c, credentials.Agent.ID)
+	if err != nil {
+		return nil, err
+	}
+	// A password that was set while this one was checked has not ended the session, so nobody must learn its token.
+	present, err := s.credentials(ctx, in.Body.Login)
+	if err != nil || present.PasswordHash != credentials.PasswordHash || present.PasswordAt != credentials.PasswordAt {
+		return nil, cmp.Or(err, errLogin())
+	}
+	return session, nil
 }
+
+func errLogin() error { return problem(codeUnauthorized, "login or password is wrong") }
 
 // credentials reads what an agent signs in with; zero if there is no such
 // agent.
@@ -144,7 +156,7 @@ type passwordInput struct {
 
 func (s *Server) setPassword(ctx context.Context, c *call, in *passwordInput) (*empty, error) {
 	// Who has got hold of a session is to guess no faster than anybody else.
-	if err := s.limits.login.check(c.agent.ID+"\x00"+c.addr.String(), s.now()); err != nil {
+	if err := s.limits.login.check(c.agent.ID+"\x00"+c.origin(), s.now()); err != nil {
 		return nil, err
 	}
 	credentials, err := s.credentials(ctx, c.agent.ID)
@@ -162,11 +174,7 @@ func (s *Server) setPassword(ctx context.Context, c *call, in *passwordInput) (*
 	if err != nil {
 		return nil, err
 	}
-	err = do(ctx, s, c, core.SessionPassword{SHA256: c.session, PasswordHash: hash})
-	if core.CodeOf(err) == core.CodeNotFound {
-		err = errSession()
-	}
-	return &empty{}, err
+	return &empty{}, do(ctx, s, c, core.SessionPassword{SHA256: c.session, PasswordHash: hash})
 }
 
 // setupInput is what the first admin says of himself and of his site.
@@ -186,7 +194,7 @@ type setupInput struct {
 }
 
 func (s *Server) setup(ctx context.Context, c *call, in *setupInput) (*reply[loginAnswer], error) {
-	if err := s.limits.loginFrom.check(c.addr.String(), s.now()); err != nil {
+	if err := s.limits.loginFrom.check(c.origin(), s.now()); err != nil {
 		return nil, err
 	}
 	pending, err := s.look(ctx, core.SetupPending)

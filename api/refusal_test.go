@@ -502,6 +502,20 @@ func TestProxies(t *testing.T) {
 	}
 }
 
+// Who has one address of IPv6 has all of its network.
+func TestGuessingFromManyAddressesOfOneNetwork(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, func(c *api.Config) { c.TrustedProxies = prefixes("127.0.0.0/8") })
+	guess := func(from string) *answer {
+		return w.stranger().with("X-Forwarded-For", from).do("POST", "/v1/login", object{"login": "bob", "password": "wrong"})
+	}
+	for i := range api.DefaultLimits().Login.Burst {
+		guess(fmt.Sprintf("2001:db8::%x", i)).fails(401, "unauthorized")
+	}
+	guess("2001:db8::ffff").fails(429, "too_many_requests")
+	guess("2001:db8:0:1::1").fails(401, "unauthorized")
+}
+
 // TestOtherOrigins: a host page may call, without cookies.
 func TestOtherOrigins(t *testing.T) {
 	t.Parallel()

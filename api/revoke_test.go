@@ -1,9 +1,13 @@
 package api_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"github.com/parlorchat/parlor/api"
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -109,4 +113,47 @@ func TestARemovedVisitor(t *testing.T) {
 	socket.closedWith(4001)
 	others.send(object{"op": "ping"})
 	others.next()
+}
+
+// overtaken is a member on which something else comes first, once, when a call is about to go into the log.
+type overtaken struct {
+	api.Node
+	first chan func()
+}
+
+func (n overtaken) Propose(ctx context.Context, reqs []command.Request) []command.Result {
+	select {
+	case first := <-n.first:
+		time.Sleep(2 * time.Millisecond) // a new password ends the sessions of earlier milliseconds
+		first()
+	default:
+	}
+	return n.Node.Propose(ctx, reqs)
+}
+
+// A thief has alice's password. What he has under way when he is shut out comes to nothing; her own calls go on.
+func TestCallsUnderWayWhenASessionEnds(t *testing.T) {
+	t.Parallel()
+	first := make(chan func(), 1)
+	w := newRealWorld(t, func(c *api.Config) { c.Node = overtaken{c.Node, first} })
+	reset := func() { w.run(core.AgentUpdate{ID: "alice", PasswordHash: passwordHash()}.Args()) }
+	accomplice := object{"login": "mallory", "role": "admin"}
+
+	thief := w.login("alice")
+	first <- reset
+	thief.do("POST", "/v1/agents", accomplice).fails(401, "unauthorized")
+
+	thief = w.login("alice")
+	first <- func() { w.run(core.SessionRemove{SHA256: sha256Hex(thief.token)}.Args()) }
+	thief.do("POST", "/v1/agents", accomplice).fails(401, "unauthorized")
+
+	first <- reset
+	w.stranger().do("POST", "/v1/login", object{"login": "alice", "password": password}).fails(401, "unauthorized")
+
+	alice := w.login("alice")
+	first <- func() {
+		w.run(core.SessionPassword{SHA256: sha256Hex(alice.token), PasswordHash: passwordHash()}.Args())
+	}
+	alice.do("POST", "/v1/departments", object{"id": "support"}).ok()
+	alice.do("DELETE", "/v1/agents/mallory", nil).fails(404, "not_found")
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -137,4 +138,13 @@ func GetSession(tx *keyspace.Tx, sha256 string) (s Session, ok bool, err error) 
 	s.Agent = c.Agent
 	s.ExpiresAt, _ = tx.ExpireAt(key)
 	return s, true, nil
+}
+
+// WatchSession gives the watches of a request that is not to be carried out once a session, which is good now,
+// has ended. They fail as well if it sets its agent's password, and goes on.
+func WatchSession(tx *keyspace.Tx, sha256, agent string) (watches []command.Watch) {
+	for _, key := range []string{keySession(sha256), keyPassword(agent)} {
+		watches = append(watches, command.Watch{Key: []byte(key), Revision: tx.Revision([]byte(key))})
+	}
+	return watches
 }

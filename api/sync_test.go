@@ -155,6 +155,17 @@ func TestALaggingMember(t *testing.T) {
 	}
 }
 
+// A visitor writes into his new chat at a member that knows him, and not yet the chat.
+func TestAMessageForAChatThatAMemberLacks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	w.online("alice")
+	visitor, _ := w.stranger().visit("https://shop.example/")
+	w.group.members[1].pause()
+	_, chat, _ := visitor.request("Ann")
+	visitor.at(1).do("POST", "/v1/visitor/messages", object{"chat": chat.ID, "client_id": "1", "text": "Hello"}).ok()
+}
+
 // TestALaggingMemberAlone: a member that cannot catch up does not claim that
 // the client's position is not one, and sends him elsewhere.
 func TestALaggingMemberAlone(t *testing.T) {

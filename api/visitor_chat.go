@@ -360,43 +360,41 @@ func (s *Server) visitorSends(ctx context.Context, c *call, chat string, in mess
 // one it is his ongoing chat, else his last one: a message may be sent again
 // after the end, and core knows it by its client id.
 func (s *Server) chatToWriteIn(ctx context.Context, c *call, named string) (chat string, err error) {
+	known := false
 	found, err := s.look(ctx, func(tx *keyspace.Tx) (bool, error) {
 		v, ok, err := core.GetVisitor(tx, c.visitor.Visitor)
-		if err == nil && ok && named != "" {
-			return true, visitorsOwn(tx, &v, named, &chat)
+		if known = ok; err == nil && ok {
+			chat, err = visitorsChat(tx, &v, named)
 		}
-		if err != nil || !ok || v.Chat != "" {
-			chat = v.Chat
-			return ok, err
-		}
-		last, err := lastChat(tx, &v)
-		if last != nil {
-			chat = last.ID
-		}
-		return true, err
+		return ok && chat != "", err
 	})
 	switch {
-	case err != nil:
-		return "", err
-	case !found:
+	case err != nil || found:
+		return chat, err
+	case !known:
 		return "", errVisitorGone()
-	case chat == "":
-		return "", problem(codeConflict, "there is no chat; POST /v1/visitor/chat asks for one")
+	case named != "":
+		return "", problem(codeNotFound, "the visitor has no such chat")
 	}
-	return chat, nil
+	return "", problem(codeConflict, "there is no chat; POST /v1/visitor/chat asks for one")
 }
 
-// visitorsOwn sets chat to the chat of that id, which has to be the visitor's.
-func visitorsOwn(tx *keyspace.Tx, v *core.Visitor, id string, chat *string) error {
-	found, ok, err := core.GetChat(tx, id)
-	if err != nil {
-		return err
+// visitorsChat is chatToWriteIn by what this node has; "": there is none.
+func visitorsChat(tx *keyspace.Tx, v *core.Visitor, named string) (string, error) {
+	if named != "" {
+		if chat, ok, err := core.GetChat(tx, named); err != nil || !ok || chat.Visitor != v.ID {
+			return "", err
+		}
+		return named, nil
 	}
-	if !ok || found.Visitor != v.ID {
-		return problem(codeNotFound, "the visitor has no such chat")
+	if v.Chat != "" {
+		return v.Chat, nil
 	}
-	*chat = id
-	return nil
+	last, err := lastChat(tx, v)
+	if last == nil {
+		return "", err
+	}
+	return last.ID, err
 }
 
 // chatEnded gives the conflict of a message with a chat that is over its own

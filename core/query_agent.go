@@ -142,9 +142,6 @@ func GetSession(tx *keyspace.Tx, sha256 string) (s Session, ok bool, err error) 
 
 // WatchSession gives the watches of a request that is not to be carried out once a session, which is good now,
 // has ended. They fail as well if it sets its agent's password, and goes on.
-func WatchSession(tx *keyspace.Tx, sha256, agent string) (watches []command.Watch) {
-	for _, key := range []string{keySession(sha256), keyPassword(agent)} {
-		watches = append(watches, command.Watch{Key: []byte(key), Revision: tx.Revision([]byte(key))})
-	}
-	return watches
+func WatchSession(tx *keyspace.Tx, sha256, agent string) []command.Watch {
+	return []command.Watch{watch(tx, keySession(sha256)), watch(tx, keyPassword(agent))}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -87,6 +88,15 @@ func Consumers(tx *keyspace.Tx, site string) ([]Cursor, error) {
 func Epoch(tx *keyspace.Tx) (string, error) {
 	value, _, err := tx.HGet([]byte(keyGroup), []byte("epoch"))
 	return string(value), err
+}
+
+// WatchEpoch gives the watch of a request that is not to be carried out in another epoch. It fails with
+// each new leader as well.
+func WatchEpoch(tx *keyspace.Tx) command.Watch { return watch(tx, keyGroup) }
+
+// watch holds for as long as a key stays as it is now.
+func watch(tx *keyspace.Tx, key string) command.Watch {
+	return command.Watch{Key: []byte(key), Revision: tx.Revision([]byte(key))}
 }
 
 // TokenKey is the secret that visitor tokens are signed with; nil before the

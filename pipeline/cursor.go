@@ -1,7 +1,10 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/parlorchat/parlor/core"
@@ -45,7 +48,10 @@ func (d *dispatcher) begin(ctx context.Context) (from int64, ok bool) {
 
 func (d *dispatcher) place(ctx context.Context) (from int64, err error) {
 	var known bool
-	err = d.store.View(func(tx *keyspace.Tx) error {
+	err = d.store.View(func(tx *keyspace.Tx) (err error) {
+		if d.epoch, err = core.Epoch(tx); err != nil {
+			return err
+		}
 		cursor, ok, err := core.ConsumerCursor(tx, d.site, d.consumer.Name)
 		if err != nil || ok {
 			from, known = cursor.Seq, ok
@@ -60,11 +66,34 @@ func (d *dispatcher) place(ctx context.Context) (from int64, err error) {
 	if from, err = d.birth(from); err != nil {
 		return 0, err
 	}
-	err = propose(ctx, d.store, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: from}.Args()})[0]
+	err = d.propose(ctx, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: from}.Args()})[0]
 	if err == nil {
 		d.log.Info("a new consumer begins", "after", from)
 	}
 	return from, err
+}
+
+var errRestored = errors.New("the group's state was replaced: its events have other numbers now")
+
+// propose is for commands that name events by their numbers. They are carried out in the dispatcher's
+// epoch or not at all.
+func (d *dispatcher) propose(ctx context.Context, commands []command.Args) []error {
+	for {
+		var watch command.Watch
+		err := d.store.View(func(tx *keyspace.Tx) error {
+			if epoch, err := core.Epoch(tx); err != nil || epoch != d.epoch {
+				return cmp.Or(err, errRestored)
+			}
+			watch = core.WatchEpoch(tx)
+			return nil
+		})
+		if err != nil {
+			return slices.Repeat([]error{err}, len(commands))
+		}
+		if errs := propose(ctx, d.store, commands, watch); !errors.Is(errs[0], errOvertaken) { // else all were
+			return errs
+		}
+	}
 }
 
 // birth looks for the event that the consumer came with, from the end of the
@@ -108,7 +137,7 @@ func (d *dispatcher) acknowledge(ctx context.Context, now time.Time) {
 	}
 	cursor := d.window.cursor()
 	d.ackAt = now.Add(d.options.AckInterval)
-	err := propose(ctx, d.store, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: cursor}.Args()})[0]
+	err := d.propose(ctx, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: cursor}.Args()})[0]
 	if err != nil {
 		d.ackAt = now.Add(max(again, d.options.AckInterval))
 		if ctx.Err() == nil {
@@ -134,7 +163,7 @@ func (d *dispatcher) bury(ctx context.Context, now time.Time) {
 			commands[i] = core.EventDead{Site: d.site, Consumer: d.consumer.Name, Seq: l.queue[0].event.Seq, Reason: l.queue[0].reason}.Args()
 		}
 		rest := append([]*lane(nil), d.doomed[len(batch):]...)
-		for i, err := range propose(ctx, d.store, commands) {
+		for i, err := range d.propose(ctx, commands) {
 			switch code := core.CodeOf(err); {
 			case err == nil:
 				d.buried(batch[i])

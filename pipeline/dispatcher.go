@@ -28,6 +28,7 @@ type dispatcher struct {
 	log      *slog.Logger
 	wake     <-chan struct{} // there may be new events
 
+	epoch    string // that the numbers of its events are of
 	window   *window
 	breaker  breaker
 	underWay int

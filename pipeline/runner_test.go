@@ -622,3 +622,23 @@ func TestCursorOfWhoWantsNothing(t *testing.T) {
 		return seq == events[len(events)-1].Seq
 	})
 }
+
+// A leader writes his cursors a last time when a restore stops him, and that waits until the state is replaced.
+// The same numbers are those of other events then, which nobody has been given.
+func TestACursorStaysInItsEpoch(t *testing.T) {
+	t.Parallel()
+	for epoch, moves := range map[string]bool{"restored": false, pipelinetest.Epoch: true} {
+		open := make(chan struct{})
+		r := newReceiver(func(*core.Event, int) error { <-open; return nil })
+		g, _, stop := shop(t, r, fast())
+		before, _ := g.Cursor(t, "shop", "test.one")
+		g.Do(t, command.New("VISITOR.CREATE", "v", "shop"))
+		g.RenewFirst(t, epoch)
+		close(open)
+		expect(t, g, r, before)
+		stop()
+		if after, _ := g.Cursor(t, "shop", "test.one"); after > before != moves {
+			t.Errorf("in epoch %s the cursor went from %d to %d", epoch, before, after)
+		}
+	}
+}

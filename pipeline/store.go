@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -30,29 +31,31 @@ const proposeTimeout = 10 * time.Second
 
 // propose carries commands out, each as a request of its own, and gives one
 // error for each.
-func propose(ctx context.Context, store Store, commands []command.Args) []error {
+func propose(ctx context.Context, store Store, commands []command.Args, watches ...command.Watch) []error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	reqs := make([]command.Request, len(commands))
 	for i, args := range commands {
-		reqs[i] = command.Request{Commands: []command.Args{args}}
+		reqs[i] = command.Request{Commands: []command.Args{args}, Watches: watches}
 	}
 	errs := make([]error, len(commands))
 	results := store.Propose(ctx, reqs)
 	for i := range errs {
-		errs[i] = outcome(commands[i], results, i)
+		errs[i] = outcome(commands[i], results[i])
 	}
 	return errs
 }
 
-func outcome(args command.Args, results []command.Result, i int) error {
+var errOvertaken = errors.New("a key that was watched has changed")
+
+func outcome(args command.Args, result command.Result) error {
 	switch {
-	case i >= len(results) || results[i].Err == nil && len(results[i].Replies) != 1:
-		return fmt.Errorf("proposing %s: no result", args[0])
-	case results[i].Err != nil:
-		return fmt.Errorf("proposing %s: %w", args[0], results[i].Err)
+	case result.Err != nil:
+		return fmt.Errorf("proposing %s: %w", args[0], result.Err)
+	case len(result.Replies) == 0:
+		return errOvertaken
 	}
-	if err := results[i].Replies[0].Err(); err != nil {
+	if err := result.Replies[0].Err(); err != nil {
 		return fmt.Errorf("%s: %w", args[0], err)
 	}
 	return nil

@@ -6,6 +6,7 @@ package pipelinetest
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,19 +23,23 @@ import (
 type Group struct {
 	table *command.Table
 
-	mu     sync.Mutex
-	state  keyspacetest.State
-	broken error
+	mu       sync.Mutex
+	state    keyspacetest.State
+	broken   error
+	overtake func() // comes before the next proposal; nil: nothing
 
 	watch    sync.Mutex // held while watchers are told, so that they hear things in order
 	watchers map[int]func([]string)
 	nextID   int
 }
 
+// Epoch is that of a new group.
+const Epoch = "0193-epoch"
+
 // NewGroup makes a group that was just formed.
 func NewGroup(t testing.TB) *Group {
 	g := &Group{table: command.NewTable(core.Commands()), watchers: map[int]func([]string){}}
-	g.Do(t, core.SystemInit{Epoch: "0193-epoch", TokenKey: make([]byte, 32), SetupSHA256: strings.Repeat("0", 64)}.Args())
+	g.Do(t, core.SystemInit{Epoch: Epoch, TokenKey: make([]byte, 32), SetupSHA256: strings.Repeat("0", 64)}.Args())
 	return g
 }
 
@@ -45,9 +50,16 @@ func (g *Group) Propose(_ context.Context, reqs []command.Request) []command.Res
 	results := make([]command.Result, len(reqs))
 	touched := []string{}
 	g.mu.Lock()
+	if g.overtake != nil {
+		g.overtake()
+		g.overtake = nil
+	}
 	for i, req := range reqs {
 		if g.broken != nil {
 			results[i].Err = g.broken
+			continue
+		}
+		if slices.ContainsFunc(req.Watches, func(w command.Watch) bool { return g.state.Read().Revision(w.Key) != w.Revision }) {
 			continue
 		}
 		for _, args := range req.Commands {
@@ -121,6 +133,17 @@ func (g *Group) Break(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.broken = err
+}
+
+// RenewFirst has core.Renew, as of a restore, come just before the next proposal is carried out.
+func (g *Group) RenewFirst(t testing.TB, epoch string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.overtake = func() {
+		if err := g.state.Write(func(tx *keyspace.Tx) error { return core.Renew(tx, epoch) }); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 // Do carries a command out that must succeed.

@@ -1,9 +1,12 @@
 package resp
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
 )
 
@@ -73,4 +76,50 @@ func TestKeysOfAllGenericCommandsAreFound(t *testing.T) {
 			t.Errorf("%s answers %s", args, got)
 		}
 	}
+}
+
+// Where options say which arguments are keys, the command and who guards keys each read them. No words in any place
+// make the two disagree so that a secret is changed or told.
+func TestNoOptionsHideAKey(t *testing.T) {
+	t.Parallel()
+	store := newFakeStore()
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	c.want(":1", "GEOADD", "places", "1", "1", "1")
+	c.want("+OK", "XGROUP", "CREATE", "stream", "1", "0", "MKSTREAM")
+	store.Propose(t.Context(), []command.Request{{Commands: []command.Args{
+		command.New("XADD", "secret:k", "1-1", "f", "hidden"), command.New("XGROUP", "CREATE", "secret:k", "1", "0")}}})
+	words := strings.Fields("secret:k none 1 km STORE STOREDIST ſtorediſt BY GET LIMIT COUNT ANY STREAMS ſtreamſ GROUP NOACK")
+	for _, call := range []string{
+		"SORT places STORE secret:k", "GEORADIUS places 1 1 1 km STORE secret:k", "GEORADIUSBYMEMBER places 1 1 km STOREDIST secret:k",
+		"XREAD STREAMS stream secret:k 0 0", "XREADGROUP GROUP 1 1 STREAMS secret:k >",
+	} {
+		for _, once := range oneWordOff(strings.Fields(call), words) {
+			calls, pipeline := oneWordOff(once, words), strings.Builder{}
+			for _, args := range calls {
+				pipeline.WriteString(frame(args...))
+			}
+			c.write(pipeline.String())
+			for _, args := range calls {
+				if strings.Contains(c.read(), "hidden") {
+					t.Fatalf("%q tells the secret", args)
+				}
+			}
+			_ = store.View(func(tx *keyspace.Tx) error {
+				if tx.Type([]byte("secret:k")) != keyspace.Stream {
+					t.Fatalf("a call that is one word off %q has changed the secret", once)
+				}
+				return nil
+			})
+		}
+	}
+}
+
+// oneWordOff gives a call with each of some words in the place of each argument, and before it.
+func oneWordOff(args, words []string) (calls [][]string) {
+	for i := 1; i < len(args); i++ {
+		for _, word := range words {
+			calls = append(calls, slices.Concat(args[:i], []string{word}, args[i+1:]), slices.Concat(args[:i], []string{word}, args[i:]))
+		}
+	}
+	return calls
 }

@@ -40,18 +40,19 @@ type Disk struct {
 	rng    *rand.Rand
 	server *fuse.Server
 
-	mu    sync.Mutex
-	free  *sync.Cond    // a hanging disk goes on
-	hangs bool          // it does not sync, and does not say so either
-	slow  time.Duration // that each sync takes longer
-	sick  bool          // it fails to write and to read, now and then
-	lies  bool          // it says that it has synced, and has not
-	plain bool          // it takes no writes past the page cache
-	dead  bool
-	watch func(Event)
-	files map[uint64]*content // by inode
-	done  []change            // to folders, not synced, oldest first
-	names int
+	mu      sync.Mutex
+	free    *sync.Cond    // a hanging disk goes on
+	hangs   bool          // it does not sync, and does not say so either
+	slow    time.Duration // that each sync takes longer
+	sick    bool          // it fails to write and to read, now and then
+	lies    bool          // it says that it has synced, and has not
+	plain   bool          // it takes no writes past the page cache
+	dead    bool
+	watch   func(Event)
+	files   map[uint64]*content // by inode
+	folders sync.Map            // of *folder: those that are open
+	done    []change            // to folders, not synced, oldest first
+	names   int
 
 	lost, kept, undone int // pages and changes at cuts, for the report
 }
@@ -206,6 +207,9 @@ func (d *Disk) Off() error {
 	}
 	if err != nil {
 		return fmt.Errorf("unmounting %s: %w", d.Mount, err)
+	}
+	for f := range d.folders.Range { // the kernel tells of a close later, and not at all once it has unmounted
+		f.(*folder).Releasedir(context.Background(), 0)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -605,7 +609,12 @@ type folder struct {
 
 func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	fh, f, errno := n.LoopbackNode.OpendirHandle(ctx, flags)
-	return &folder{fh, n}, f, errno
+	if errno != fs.OK {
+		return nil, 0, errno
+	}
+	open := &folder{fh, n}
+	n.d.folders.Store(open, nil)
+	return open, f, fs.OK
 }
 
 func (f *folder) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
@@ -617,7 +626,9 @@ func (f *folder) Seekdir(ctx context.Context, off uint64) syscall.Errno {
 }
 
 func (f *folder) Releasedir(ctx context.Context, flags uint32) {
-	f.FileHandle.(fs.FileReleasedirer).Releasedir(ctx, flags)
+	if _, open := f.n.d.folders.LoadAndDelete(f); open {
+		f.FileHandle.(fs.FileReleasedirer).Releasedir(ctx, flags)
+	}
 }
 
 func (f *folder) Fsyncdir(context.Context, uint32) syscall.Errno {

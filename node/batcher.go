@@ -216,20 +216,6 @@ func (b *batcher) stamp() int64 {
 	return b.clock.now()
 }
 
-// awaitStamped waits for all entries with commands that have their time by now.
-func (b *batcher) awaitStamped(ctx context.Context) error {
-	done := b.stamped.Load()
-	if done == nil {
-		return nil
-	}
-	select {
-	case <-*done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // hold lets no more entries go on their way until release. It fails if somebody else does so.
 func (b *batcher) hold() (ok bool) {
 	select {

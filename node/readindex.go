@@ -188,7 +188,11 @@ func (n *Node) readPointBy(ctx context.Context, r route, args readPointArgs) (po
 		}
 		return point, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*n.opt.Timing.Election)
+	patience := 2 * n.opt.Timing.Election
+	if args.Settled { // it takes as long as a write, and who asks anew waits for a later one
+		patience = n.opt.Timing.Propose
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	go func() {
 		select {

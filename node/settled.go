@@ -35,15 +35,24 @@ func (n *Node) leaderReadPoint(ctx context.Context, args readPointArgs, confirm 
 		index, err := confirm()
 		return readPoint{index, n.clock.now(), n.Applied()}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Election) // who asks does so again, perhaps of another leader
+	changed, term := n.routes.get().changed, n.lead.term.Load()
+	if term == 0 {
+		return readPoint{}, errNotLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.opt.Timing.Propose) // a follower does not say when he has given up
 	defer cancel()
-	term := n.lead.term.Load()
 	clock := n.clock.now()
-	if err := n.batcher.awaitStamped(ctx); err != nil {
-		return readPoint{}, err
+	if landed := n.batcher.stamped.Load(); landed != nil {
+		select {
+		case <-*landed:
+		case <-changed:
+			return readPoint{}, errNotLeader
+		case <-ctx.Done():
+			return readPoint{}, ctx.Err()
+		}
 	}
 	index, err := confirm()
-	if err == nil && (term == 0 || n.lead.term.Load() != term) {
+	if err == nil && n.lead.term.Load() != term {
 		err = errNotLeader // the clock was not this reign's
 	}
 	return readPoint{index, clock, n.Applied()}, err

@@ -332,8 +332,9 @@ func (g *group) standing() string {
 	for i, m := range g.members {
 		if m != nil {
 			voters, _ := m.voters()
-			fmt.Fprintf(&b, "\nmember %d is %v in term %d, in office in %d, has the log to %d, the state at %d, knows %d voters",
-				i, m.raft.State(), m.raft.CurrentTerm(), m.lead.term.Load(), m.raft.LastIndex(), m.Applied(), voters)
+			checkpoint, _ := m.checkpointEnd()
+			fmt.Fprintf(&b, "\nmember %d is %v in term %d, in office in %d, has the log to %d, the state at %d, a checkpoint at %d, knows %d voters",
+				i, m.raft.State(), m.raft.CurrentTerm(), m.lead.term.Load(), m.raft.LastIndex(), m.Applied(), checkpoint, voters)
 		}
 	}
 	return b.String()

@@ -91,8 +91,9 @@ type Member struct {
 	// Unreached are the ids of voters that answer here, and not there. It is asked only if that matters for FailureTolerance.
 	Unreached []string `json:"unreached,omitempty"`
 
-	levels   command.LevelRange // that its program supports
-	standsIn bool               // see memberState
+	levels     command.LevelRange // that its program supports
+	standsIn   bool               // see memberState
+	checkpoint uint64             // likewise
 }
 
 // Arrival is how far a table has come, in bytes.
@@ -105,6 +106,8 @@ type memberState struct {
 	Commit    uint64 `json:"commit"`
 	Applied   uint64 `json:"applied"`
 	StateHash string `json:"state_hash"`
+	// Checkpoint is the index of its last one: the log need not reach further back. 0: the program does not say.
+	Checkpoint uint64 `json:"checkpoint,omitempty"`
 	// Quarantine is why this member serves nobody, "" if it serves.
 	Quarantine  string      `json:"quarantine,omitempty"`
 	LastContact *float64    `json:"last_contact_seconds,omitempty"`
@@ -136,9 +139,10 @@ func (n *Node) state() memberState {
 		refused = err.Error()
 	}
 	table := n.db.Stats()
+	checkpoint, _ := n.db.Checkpointed()
 	return memberState{
 		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
-		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(),
+		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(), Checkpoint: checkpoint.Index,
 		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(), Stale: n.stale.Load(),
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.appends.soFar(), Entries: n.applying.soFar(),
 		LastContact: n.lastContact(), Disk: n.opt.disk(n.opt.Dir), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
@@ -164,13 +168,12 @@ func (n *Node) stateOf(ctx context.Context, id string) *memberState {
 // asks nobody. Of the members it has no more than ids and addresses.
 func (n *Node) Local() Status {
 	me := n.state()
-	checkpoint, _ := n.db.Checkpointed()
 	s := Status{
 		ClusterID: n.id.ClusterID, NodeID: n.id.NodeID, Name: n.opt.Name, Version: n.opt.Version, Level: n.Level(),
 		Role: n.role(), Leader: n.routes.get().leader,
 		Term: me.Term, Last: me.LastIndex, Commit: me.Commit, Applied: me.Applied, StateHash: me.StateHash,
 		Clock: n.readClock(), Disk: n.opt.disk(n.opt.Dir), DataBytes: n.db.Stats().FileBytes,
-		OverlayBytes: n.db.OverlayBytes(), Checkpoint: checkpoint.Index,
+		OverlayBytes: n.db.OverlayBytes(), Checkpoint: me.Checkpoint,
 	}
 	s.Quarantine, s.Damage, s.Arriving, s.Alarms = n.Quarantined(), n.damage(), me.Arriving, n.Alarms()
 	s.Ready = s.Leader != "" && s.Applied > 0 && s.Quarantine == nil
@@ -225,7 +228,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 			if st := n.stateOf(ctx, m.ID); st != nil {
 				m.Reachable, m.Applied, m.StateHash, m.Quarantine = true, st.Applied, st.StateHash, st.Quarantine
 				m.Version, m.levels, m.standsIn = cmp.Or(st.Version, m.Version), st.Levels, st.standsIn()
-				m.Term, m.Last, m.Commit, m.Stale = st.Term, st.LastIndex, st.Commit, st.Stale
+				m.Term, m.Last, m.Commit, m.Stale, m.checkpoint = st.Term, st.LastIndex, st.Commit, st.Stale, st.Checkpoint
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
 				m.TableBytes, m.Refused, m.Arriving, m.LongEntry = st.TableBytes, st.Refused, st.Arriving, st.LongEntry
 			}

@@ -16,6 +16,11 @@ const callUnreached = "unreached"
 // standsIn says whether a member would do its part at once if another one failed.
 func (st *memberState) standsIn() bool { return st.Arriving == nil && st.Refused == "" && !st.Stale }
 
+// canLead says whether a member could come to lead beside those in quarantine: they send it their log, but not their table.
+func (m *Member) canLead(all []Member) bool {
+	return m.Quarantine == "" && !slices.ContainsFunc(all, func(o Member) bool { return o.Voter && o.Quarantine != "" && o.checkpoint > m.Applied })
+}
+
 // failureTolerance is how many voters may fail. Unless that is none anyway, it asks the others whom
 // they do not reach, and notes it.
 func (n *Node) failureTolerance(ctx context.Context, s *Status) int {
@@ -25,7 +30,7 @@ func (n *Node) failureTolerance(ctx context.Context, s *Status) int {
 		if !m.Voter || !m.standsIn {
 			continue
 		}
-		if fit = append(fit, &s.Members[i]); m.Quarantine == "" {
+		if fit = append(fit, &s.Members[i]); m.canLead(s.Members) {
 			sound++
 		}
 	}

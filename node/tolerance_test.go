@@ -47,3 +47,18 @@ func TestTheLastMemberWithTheGroupsStateMustNotFail(t *testing.T) {
 		t.Errorf("%d may fail", n)
 	}
 }
+
+// One follower is in quarantine, and the other lacks what that one may have in its table only.
+func TestWhoAloneCanSendTheTableMustNotFail(t *testing.T) {
+	t.Parallel()
+	g, deaf, mend := formWithDeafMember(t, time.Hour)
+	leader := g.members[g.leader()]
+	third := slices.DeleteFunc(g.others(leader), func(m *Node) bool { return m == deaf })[0]
+	must(t, third.checkpointAt(t.Context(), leader.Applied()))
+	third.quarantine(third.quarantineFor(errPretended))
+	if n := leader.Status(t.Context()).FailureTolerance; n != 0 {
+		t.Errorf("%d may fail", n)
+	}
+	mend()
+	g.wait("that one may fail", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
+}

@@ -57,6 +57,9 @@ func (l keptLog) DeleteRange(first, last uint64) error {
 
 // keepFrom is with which entry a log that begins at first is to begin; usual, unless a member needs more.
 func (n *Node) keepFrom(first, usual uint64) uint64 {
+	if n.Quarantined() != nil && n.checkLongLog() == nil { // it may come to be the only one who has these entries, and sends no table
+		return first
+	}
 	keep, member := usual, raft.ServerID("")
 	for id, from := range n.trans.Needs() {
 		if from >= first && from < keep {

@@ -128,3 +128,24 @@ func TestNoLogIsKeptForAMemberThatIsAway(t *testing.T) {
 	g.converge()
 	g.leaveBehind(g.follower()) // which waits for just that
 }
+
+// One follower is in quarantine, the other is behind, and the leader fails. The log is all that the first can give.
+func TestAMemberInQuarantineKeepsItsLog(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, shortLog)
+	g.converge()
+	l := g.leader()
+	behind, damaged := (l+1)%3, g.members[(l+2)%3]
+	dir := g.members[behind].opt.Dir
+	damaged.quarantine(damaged.quarantineFor(errPretended))
+	g.kill(behind)
+	g.fill(g.members[l], 100)
+	must(t, damaged.checkpointAt(t.Context(), g.members[l].Applied()))
+	damaged.checkpoint() // returns when the log is cut, if it is
+	g.kill(l)
+	g.restart(behind, dir)
+	g.wait("the sound one to lead", g.members[behind].IsLeader)
+	if got := get(t, g.members[behind], "filled"); got != "100" {
+		t.Errorf("it has counted to %s", got)
+	}
+}

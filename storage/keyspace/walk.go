@@ -193,13 +193,17 @@ func (t *Tx) withoutExpired(slot int, keys [][]byte) [][]byte {
 	}
 	most := dueForALook * len(keys)
 	due := t.dueKeys(rowExpiry, slot, most)
-	slices.SortFunc(due, bytes.Compare)
-	return slices.DeleteFunc(keys, func(key []byte) bool {
-		if _, named := slices.BinarySearchFunc(due, key, bytes.Compare); !named && len(due) < most {
-			return false
-		}
+	expired := func(key []byte) bool {
 		o := t.peek(slot, key)
 		return t.expired(&o)
+	}
+	if len(due) == most {
+		return slices.DeleteFunc(keys, expired)
+	}
+	slices.SortFunc(due, bytes.Compare)
+	return slices.DeleteFunc(keys, func(key []byte) bool {
+		_, named := slices.BinarySearchFunc(due, key, bytes.Compare)
+		return named && expired(key) // which it is; the look tells Presumed
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 //
 // A change of the membership does not go ahead. If it took the other one's vote in a group of two, and the
 // leader died without it, neither could be elected: the one has no vote, the other the shorter log.
+// Nor does the first entry of a term, which not all may have yet (learners.go).
 //
 // The answer that raft gets may be as old as this member's append took. raft's lease
 // takes it for one of now; reads ask standing.go, which knows when each request was
@@ -70,7 +71,7 @@ func (t *Transport) queueAhead(entries []*raft.Log) (woken bool) {
 	first, last := entries[0], entries[len(entries)-1]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.raft == nil || first.Type == raft.LogConfiguration { // such an entry comes alone
+	if t.raft == nil || bearsOnElections(first) { // such an entry comes alone
 		return false
 	}
 	for id, f := range t.peers {

@@ -22,7 +22,7 @@ func (t *Transport) longer(id raft.ServerID, f *follower, args *raft.AppendEntri
 	}
 	more := t.member.Following(args.Entries)
 	// Only another leader replaces entries: who still leads in the term has read his own.
-	if len(more) == 0 || t.demotes(id, args.Term, more) || !t.sendsTo(id, args.Term) {
+	if len(more) == 0 || t.withholds(id, args.Term, more) || !t.sendsTo(id, args.Term) {
 		return args
 	}
 	t.mu.Lock()

@@ -7,7 +7,7 @@
 // (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go),
 // slow lines (renewed.go) and long ones (longer.go), a leader knows until when it has led for sure (standing.go), a follower that has
 // the table from which the log begins needs no other (origin.go), one that has nothing in common with the leader is brought back (astray.go),
-// requests may come twice (already.go), and any majority elects a leader (votes.go, demotion.go). Package simulation tries all of that together.
+// requests may come twice (already.go), and any majority elects a leader (votes.go, learners.go). Package simulation tries all of that together.
 package transport
 
 import (
@@ -156,7 +156,7 @@ func (t *Transport) hasEnded() bool {
 
 // AppendEntries is part of raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.awaitDemotion(id, args); t.isDeposed(args.Term) {
+	if t.awaitWithheld(id, args); t.isDeposed(args.Term) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term + 1}
 		return nil
 	}

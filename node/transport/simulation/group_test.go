@@ -29,14 +29,16 @@ type shape struct {
 	size       int
 	appendMost int
 	trailing   uint64
-	changing   bool // it begins with one member; others join, and get and lose their votes
+	growing    bool // it begins with one member, and others join
+	changing   bool // members get and lose their votes
 	restoring  bool // leaders restore backups
 }
 
 // weather is how bad things are.
 type weather struct {
-	line, sync time.Duration // that a message and a write take at most, if nothing is wrong
-	refusing   bool          // a line that is cut says so
+	line, sync time.Duration            // that a message and a write take at most, if nothing is wrong
+	refusing   bool                     // a line that is cut says so
+	reach      map[raft.ServerID]uint64 // the last entry that gets through to a member, if there is such a one
 	// Chances: of a message to be late, of a connection to break, of a goroutine to stand still, and of
 	// a process to end before a write, of the rarest kind.
 	late, broken, dawdle, crash float64
@@ -66,7 +68,7 @@ func newGroup(s shape) *group {
 	var founders raft.Configuration
 	for i, id := range []raft.ServerID{"A", "B", "C", "D", "E"}[:s.size] {
 		g.members = append(g.members, &member{id: id, disk: &disk{numbers: map[string]uint64{}, texts: map[string][]byte{}}})
-		if i == 0 || !s.changing {
+		if i == 0 || !s.growing {
 			founders.Servers = append(founders.Servers, raft.Server{ID: id, Address: raft.ServerAddress(id)})
 		}
 	}

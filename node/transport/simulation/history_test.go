@@ -106,7 +106,7 @@ func (h *history) stores(id raft.ServerID, l *raft.Log, before position) {
 		h.violate("logs differ: %s stores %v behind %v; %+v here, %+v elsewhere", id, at, before, its, other)
 	}
 	if l.Type == raft.LogConfiguration {
-		first(h, h.changes, at, raft.DecodeConfiguration(l.Data))
+		h.note("%s has by %v the members %v", id, at, first(h, h.changes, at, raft.DecodeConfiguration(l.Data)).Servers)
 	}
 }
 

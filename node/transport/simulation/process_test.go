@@ -201,6 +201,11 @@ func (p *process) govern() {
 	}
 }
 
+// urge has a member stand for election, as one does who is handed the leadership, or whose leader refuses connections.
+func (p *process) urge(id raft.ServerID) {
+	_ = p.wire.TimeoutNow(id, "", &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, new(raft.TimeoutNowResponse))
+}
+
 // restore puts any state in the place of the group's.
 func (p *process) restore() {
 	backup := fmt.Sprintf(`{"Sum":%d,"Restored":true}`, rand.Uint32())

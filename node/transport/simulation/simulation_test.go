@@ -14,40 +14,57 @@ import (
 )
 
 const (
-	// storms is how many a group goes through, each with this many blows.
-	storms, blows = 4, 12
+	// trials is how many a group goes through. A storm has this many blows.
+	trials, blows = 4, 12
 	// underWay is how many entries a leader writes before the first of them is committed.
 	underWay = 70
 	// patience is how long a group may need to come to itself.
 	patience = 90 * time.Second
 )
 
-// PARLOR_SIMULATION is how many groups are run.
 func TestGroupsLoseNothingAndGoOn(t *testing.T) {
+	simulate(t, func() shape {
+		changing := chance(0.3)
+		return shape{
+			size: pick(3, 3, 4, 5), appendMost: pick(1, 2, 8), trailing: pick[uint64](16, 32, 1000),
+			growing: changing, changing: changing, restoring: chance(0.3),
+		}
+	}, func(g *group) {
+		g.storm()
+		g.calm(g.minority()...)
+	})
+}
+
+// simulate has PARLOR_SIMULATION groups go through some trials each.
+func simulate(t *testing.T, shaped func() shape, trial func(*group)) {
 	runs, err := strconv.Atoi(cmp.Or(os.Getenv("PARLOR_SIMULATION"), "20"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var leaders, entries int
-	for range runs {
-		synctest.Test(t, func(t *testing.T) {
-			g := newGroup(shape{
-				size: pick(3, 3, 4, 5), appendMost: pick(1, 2, 8), trailing: pick[uint64](16, 32, 1000),
-				changing: chance(0.3), restoring: chance(0.3),
-			})
-			g.employ()
-			for i := 0; i < storms && g.history.violated() == ""; i++ {
-				g.storm()
-				g.calm()
+	var done, leaders, entries int
+	defer func() { t.Logf("%d groups have had %d leaders and committed %d entries", done, leaders, entries) }()
+	for ; done < runs; done++ {
+		h := run(t, shaped(), func(g *group) {
+			for i := 0; i < trials && g.history.violated() == ""; i++ {
+				trial(g)
 			}
-			g.close()
-			if v := g.history.violated(); v != "" {
-				t.Fatalf("%+v: %s", g.shape, v)
-			}
-			leaders, entries = leaders+len(g.history.leaders), entries+len(g.history.states)
 		})
+		leaders, entries = leaders+len(h.leaders), entries+len(h.states)
 	}
-	t.Logf("%d groups have had %d leaders and committed %d entries", runs, leaders, entries)
+}
+
+// run lets a group live through a story, and ends the test if anything was violated.
+func run(t *testing.T, s shape, story func(*group)) (h *history) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(s)
+		g.employ()
+		story(g)
+		g.close()
+		if h = g.history; h.violated() != "" {
+			t.Fatalf("%+v: %s", s, h.violated())
+		}
+	})
+	return h
 }
 
 // employ has the members write, read and take checkpoints until the run is over.
@@ -111,8 +128,8 @@ func (g *group) blow(p *process, other raft.ServerID) {
 		g.rewire(func(_, _ raft.ServerID) bool { return chance(0.3) })
 	case 5, 6:
 		g.part()
-	default: // as one does who is handed the leadership, or whose leader refuses connections
-		go p.wire.TimeoutNow(other, "", &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, new(raft.TimeoutNowResponse))
+	default:
+		go p.urge(other)
 	}
 	if g.changing && other != p.id && chance(0.5) { // a leader hands over first
 		p.raft.DemoteVoter(other, 0, time.Second)
@@ -127,12 +144,15 @@ func (g *group) part(some ...raft.ServerID) {
 	g.rewire(func(from, to raft.ServerID) bool { return slices.Contains(some, from) != slices.Contains(some, to) })
 }
 
-// calm checks that any majority goes on once it is left in peace.
-func (g *group) calm() {
-	var away []raft.ServerID
-	for len(away) < (g.size-1)/2 && chance(0.8) {
-		away = append(away, pick(g.members...).id)
+func (g *group) minority() (some []raft.ServerID) {
+	for len(some) < (g.size-1)/2 && chance(0.8) {
+		some = append(some, pick(g.members...).id)
 	}
+	return some
+}
+
+// calm checks that a majority goes on once it is left in peace.
+func (g *group) calm(away ...raft.ServerID) {
 	g.history.note("the weather is fine")
 	g.weather.Store(fine)
 	g.part(away...)

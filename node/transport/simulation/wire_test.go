@@ -42,6 +42,10 @@ func (w *wire) AppendEntries(to raft.ServerID, _ raft.ServerAddress, args *raft.
 	if w.lives() {
 		w.history.sends(w.id, args)
 	}
+	if last, ok := w.weather().reach[to]; ok && len(args.Entries) > 0 && args.PrevLogEntry+uint64(len(args.Entries)) > last {
+		time.Sleep(50 * time.Millisecond)
+		return syscall.EHOSTUNREACH
+	}
 	err := call(w, to, *args, resp, nil)
 	if len(args.Entries) > 0 || err == nil && !resp.Success {
 		w.note("to %s in term %d: %d entries behind %v, committed %d: %v, it had %d; %v",

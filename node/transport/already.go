@@ -39,3 +39,16 @@ func (t *Transport) deliver(id raft.ServerID, f *follower, args *raft.AppendEntr
 	}
 	return t.exchange(id, f, restOf(args, resp.LastLog), resp)
 }
+
+// anchor gives a request that begins with the log's first entry one to go on from, unless the member may lack that
+// entry. raft has nothing to check such a request by: if a snapshot has overtaken it, its
+// entries would be stored behind that, and bring back the members with which the group began.
+func (r *receiver) anchor(args *raft.AppendEntriesRequest) {
+	if args.PrevLogEntry > 0 || len(args.Entries) == 0 {
+		return
+	}
+	r.accepts(newsIn(args, 0)) // raft answers when it is done with a snapshot that came before
+	if index, _ := r.member.Checkpoint(); index > 0 {
+		*args = *restOf(args, 1)
+	}
+}

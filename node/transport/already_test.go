@@ -1,7 +1,10 @@
 package transport
 
 import (
+	"errors"
+	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -54,4 +57,28 @@ func TestEntriesMayComeAgainWhenTheLogWasCutAmongThem(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheFirstEntriesAreNotStoredBehindASnapshotThatHasOvertakenThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newMember(t, nil)
+		args, _ := snapshotUpTo(10)
+		args.Size = 1
+		table, arriving := io.Pipe()
+		var both sync.WaitGroup
+		var installed raft.InstallSnapshotResponse
+		var appended raft.AppendEntriesResponse
+		both.Go(func() { _ = v.peer.InstallSnapshot("f", "f", args, &installed, table) })
+		synctest.Wait()
+		both.Go(func() {
+			_ = v.peer.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: from("a"), Term: 2, Entries: logs(2, 1, 8)}, &appended)
+		})
+		synctest.Wait()
+		_, err := arriving.Write([]byte{0x90}) // an empty list in MessagePack, for raft.MockFSM
+		must(t, errors.Join(err, arriving.Close()))
+		if both.Wait(); !installed.Success || appended.Success || appended.LastLog != 10 {
+			t.Errorf("the snapshot: %+v; the entries: %+v", installed, appended)
+		}
+		v.takes("a", 2, position{10, 2}, logs(2, 11, 12), 12)
+	})
 }

@@ -86,6 +86,7 @@ func (r *receiver) run() {
 // receive takes an append in.
 func (r *receiver) receive(rpc raft.RPC, args *raft.AppendEntriesRequest) {
 	r.hear()
+	r.anchor(args)
 	r.leaderCommit.Store(args.LeaderCommitIndex)
 	// raft limits it by the end of its log, where another leader's entries may be, and would carry those out.
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastOf(args).index)

@@ -41,7 +41,7 @@ func TestAFollowerCarriesOutWhileItsDiskWrites(t *testing.T) {
 				leader.Connect(addr, own)
 				config := raft.DefaultConfig()
 				config.LocalID, config.LogOutput = "f", io.Discard
-				follower, err := raft.NewRaft(config, fsm, log, log, raft.NewInmemSnapshotStore(), New(Member{Takes: func() uint64 { return 10 }}, own))
+				follower, err := raft.NewRaft(config, fsm, log, log, raft.NewInmemSnapshotStore(), New(Member{Checkpoint: willing().Checkpoint, Takes: func() uint64 { return 10 }}, own))
 				must(t, err)
 
 				answered := make(chan error)
@@ -92,7 +92,7 @@ func newBehind(t *testing.T) *behind {
 	b.leader.Connect(addr, own)
 	config, log := raft.DefaultConfig(), raft.NewInmemStore()
 	config.LocalID, config.LogOutput = "f", io.Discard
-	trans := New(Member{Takes: b.takes.Load, Silence: behindSilence}, own)
+	trans := New(Member{Checkpoint: willing().Checkpoint, Takes: b.takes.Load, Silence: behindSilence}, own)
 	var err error
 	b.raft, err = raft.NewRaft(config, b.fsm, log, log, raft.NewInmemSnapshotStore(), trans)
 	must(t, err)

@@ -39,6 +39,7 @@ func willing() Member {
 	return Member{
 		MayStand: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
 		Checkpoint: func() (_, _ uint64) { return 0, 0 },
+		Installed:  func(_, _ uint64) {},
 		Following:  func([]*raft.Log) []*raft.Log { return nil },
 	}
 }
@@ -52,6 +53,13 @@ type voter struct {
 }
 
 func newVoter(t *testing.T) *voter {
+	return newMember(t, []raft.Server{
+		{ID: "f", Address: "f"}, {ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c", Suffrage: raft.Nonvoter},
+	})
+}
+
+// newMember has an empty log, if it knows no servers.
+func newMember(t *testing.T, servers []raft.Server) *voter {
 	v, log := &voter{t: t}, raft.NewInmemStore()
 	_, own := raft.NewInmemTransport("f")
 	_, v.peer = raft.NewInmemTransport("")
@@ -59,10 +67,16 @@ func newVoter(t *testing.T) *voter {
 	config, snapshots, member := raft.DefaultConfig(), raft.NewInmemSnapshotStore(), willing()
 	config.LocalID, config.LogOutput, config.TrailingLogs = "f", io.Discard, 0
 	member.Takes, member.Absence = func() uint64 { return 1000 }, config.HeartbeatTimeout
+	member.Checkpoint = func() (index, term uint64) {
+		if all, _ := snapshots.List(); len(all) > 0 {
+			return all[0].Index, all[0].Term
+		}
+		return 0, 0
+	}
 	v.trans = New(member, own)
-	must(t, raft.BootstrapCluster(config, log, log, snapshots, v.trans, raft.Configuration{Servers: []raft.Server{
-		{ID: "f", Address: "f"}, {ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c", Suffrage: raft.Nonvoter},
-	}}))
+	if len(servers) > 0 {
+		must(t, raft.BootstrapCluster(config, log, log, snapshots, v.trans, raft.Configuration{Servers: servers}))
+	}
 	var err error
 	v.raft, err = raft.NewRaft(config, &raft.MockFSM{}, log, log, snapshots, v.trans)
 	must(t, err)

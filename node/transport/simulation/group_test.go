@@ -39,9 +39,16 @@ type weather struct {
 	line, sync time.Duration            // that a message and a write take at most, if nothing is wrong
 	refusing   bool                     // a line that is cut says so
 	reach      map[raft.ServerID]uint64 // the last entry that gets through to a member, if there is such a one
-	// Chances: of a message to be late, of a connection to break, of a goroutine to stand still, and of
+	// Chances: of a message to be late, and to come twice, of a connection to break, of a goroutine to stand still, and of
 	// a process to end before a write, of the rarest kind.
-	late, broken, dawdle, crash float64
+	late, echo, broken, dawdle, crash float64
+}
+
+// withholds says whether a request has entries beyond a member's reach.
+func (w *weather) withholds(to raft.ServerID, request any) bool {
+	last, limited := w.reach[to]
+	args, ok := request.(*raft.AppendEntriesRequest)
+	return limited && ok && len(args.Entries) > 0 && args.Entries[len(args.Entries)-1].Index > last
 }
 
 var fine = &weather{line: time.Millisecond, sync: time.Millisecond}

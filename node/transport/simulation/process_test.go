@@ -43,6 +43,9 @@ func (g *group) start(m *member) *process {
 	p.disk.reconcile()
 	p.applied.Store(new(p.disk.table))
 	p.note("starts with a table of %v, and a log up to %v", p.disk.table.position(), p.disk.end())
+	if first, _ := p.disk.bounds(); first > p.disk.table.Index+1 {
+		g.history.violate("a hole: the log of %s begins at %d, its table ends at %d", p.id, first, p.disk.table.Index)
+	}
 	g.mu.Unlock()
 
 	c := raft.DefaultConfig()

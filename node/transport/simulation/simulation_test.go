@@ -98,7 +98,10 @@ func (g *group) employ() {
 func (g *group) storm() {
 	w := &weather{
 		line: pick(time.Millisecond, 30*time.Millisecond), sync: pick(time.Millisecond, 30*time.Millisecond), refusing: chance(0.5),
-		late: pick(0, 0.02, 0.2), broken: pick(0, 0.02, 0.3), dawdle: pick(0, 0.003, 0.03), crash: pick(0, 0.03, 0.3),
+		late: pick(0, 0.02, 0.2), echo: pick(0, 0.05, 0.5), broken: pick(0, 0.02, 0.3), dawdle: pick(0, 0.003, 0.03), crash: pick(0, 0.03, 0.3),
+	}
+	if chance(0.3) { // it lives on snapshots, and on what comes late
+		w.reach = map[raft.ServerID]uint64{pick(g.members...).id: 0}
 	}
 	g.history.note("the weather is %+v", *w)
 	g.weather.Store(w)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,6 +21,9 @@ type wire struct {
 	*process
 	requests  chan raft.RPC
 	heartbeat atomic.Pointer[func(raft.RPC)]
+
+	mu   sync.Mutex
+	past []func() raft.RPCResponse // each serves a request that the process was sent
 }
 
 func (w *wire) Consumer() <-chan raft.RPC                 { return w.requests }
@@ -42,10 +46,6 @@ func (w *wire) AppendEntries(to raft.ServerID, _ raft.ServerAddress, args *raft.
 	if w.lives() {
 		w.history.sends(w.id, args)
 	}
-	if last, ok := w.weather().reach[to]; ok && len(args.Entries) > 0 && args.PrevLogEntry+uint64(len(args.Entries)) > last {
-		time.Sleep(50 * time.Millisecond)
-		return syscall.EHOSTUNREACH
-	}
 	err := call(w, to, *args, resp, nil)
 	if len(args.Entries) > 0 || err == nil && !resp.Success {
 		w.note("to %s in term %d: %d entries behind %v, committed %d: %v, it had %d; %v",
@@ -57,7 +57,7 @@ func (w *wire) AppendEntries(to raft.ServerID, _ raft.ServerAddress, args *raft.
 func (w *wire) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	table, err := io.ReadAll(data)
 	if err == nil {
-		err = call(w, to, *args, resp, bytes.NewReader(table))
+		err = call(w, to, *args, resp, table)
 	}
 	w.note("to %s in term %d: snapshot %v: %v; %v", to, args.Term, position{args.LastLogIndex, args.LastLogTerm}, resp.Success, err)
 	return err
@@ -78,7 +78,7 @@ func (w *wire) TimeoutNow(to raft.ServerID, _ raft.ServerAddress, args *raft.Tim
 }
 
 // call sends a request and waits for the answer. A request goes on when its sender has given it up.
-func call[A, R any](w *wire, id raft.ServerID, args A, resp *R, data io.Reader) error {
+func call[A, R any](w *wire, id raft.ServerID, args A, resp *R, data []byte) error {
 	to := w.group.process(id)
 	if !w.lives() || to == nil || w.weather().refusing && w.group.isCut(w.id, id) {
 		time.Sleep(time.Millisecond)
@@ -88,10 +88,23 @@ func call[A, R any](w *wire, id raft.ServerID, args A, resp *R, data io.Reader) 
 	if chance(w.weather().broken) {
 		limit, failure = rand.N(4*w.weather().line), pick[error](syscall.ECONNRESET, syscall.EHOSTUNREACH)
 	}
+	serve := func() raft.RPCResponse { return to.wire.serve(new(args), data) }
+	if !isHeartbeat(&args) {
+		to.wire.remember(serve)
+	}
+	if w.weather().withholds(id, &args) {
+		time.Sleep(50 * time.Millisecond)
+		return syscall.EHOSTUNREACH
+	}
 	answered := make(chan raft.RPCResponse, 1)
 	go func() {
 		if to.isReached(w.id) {
-			if answer := to.wire.serve(&args, data); w.isReached(id) {
+			if data != nil { // a snapshot changes most of what earlier requests took for granted
+				to.wire.echo(10)
+			} else if !isHeartbeat(&args) {
+				to.wire.echo(1)
+			}
+			if answer := serve(); w.isReached(id) {
 				answered <- answer
 			}
 		}
@@ -107,6 +120,29 @@ func call[A, R any](w *wire, id raft.ServerID, args A, resp *R, data io.Reader) 
 	case <-w.ended:
 		return raft.ErrTransportShutdown
 	}
+}
+
+func (w *wire) remember(serve func() raft.RPCResponse) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.past = append(w.past, serve)
+}
+
+// echo may have up to n earlier requests arrive in a moment, as if they had also been sent over connections that were given up.
+func (w *wire) echo(n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for range n {
+		if chance(w.weather().echo) {
+			serve := pick(w.past[max(0, len(w.past)-pick(4, 30, 300)):]...)
+			time.AfterFunc(rand.N(2*w.weather().sync), func() { serve() })
+		}
+	}
+}
+
+func isHeartbeat(args any) bool {
+	a, ok := args.(*raft.AppendEntriesRequest)
+	return ok && a.PrevLogEntry == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
 }
 
 // isReached takes the time of a message to this process, and says whether it arrives. As with TCP it waits while the line is cut.
@@ -126,10 +162,10 @@ func (p *process) isReached(from raft.ServerID) bool {
 }
 
 // serve gives the answer to a request that has arrived.
-func (w *wire) serve(args any, data io.Reader) raft.RPCResponse {
+func (w *wire) serve(args any, data []byte) raft.RPCResponse {
 	answered := make(chan raft.RPCResponse, 1)
-	rpc := raft.RPC{Command: args, Reader: data, RespChan: answered}
-	if a, ok := args.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0 {
+	rpc := raft.RPC{Command: args, Reader: bytes.NewReader(data), RespChan: answered}
+	if isHeartbeat(args) {
 		(*w.heartbeat.Load())(rpc)
 	} else {
 		select {

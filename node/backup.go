@@ -11,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/raftfsm"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/backup"
 	"github.com/parlorchat/parlor/storage/command"
@@ -79,7 +80,7 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 	if err := n.checkpointAt(ctx, n.Applied()); err != nil {
 		return nil, err
 	}
-	stream, err := n.db.OpenProofreadStream()
+	stream, err := n.db.OpenProofreadStream(raftfsm.Audit)
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
@@ -109,7 +110,7 @@ func (n *Node) epoch() (epoch string) {
 }
 
 // Backup writes a backup of the group's state to w. It fails with the code DAMAGED if a page
-// or a row of this member's table is.
+// or a row of this member's table is, or if its rows do not give the state hash.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Manifest, error) {
 	b, err := n.startBackup(ctx, o)
 	if err != nil {

@@ -2,12 +2,16 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/folder"
 )
 
 // withRottenRow has a member's disk change a row that nobody reads, far from those that it writes by itself.
@@ -70,4 +74,34 @@ func TestAMemberWithADamagedTableGivesNoBackup(t *testing.T) {
 	g.reseed(m)
 	_, err = m.Backup(t.Context(), io.Discard, BackupOptions{})
 	must(t, err)
+}
+
+// The row of before agrees with its sum, and stands where one belongs.
+func TestThereIsNoBackupOfATableOfWhichTheDiskHasLostAWrite(t *testing.T) {
+	t.Parallel()
+	const rowSum = 4
+	g := form(t, 1, settledTime)
+	m := g.members[0]
+	g.do(m, "HSET", "large", "padding", strings.Repeat("p", 3000))
+	path := filepath.Join(m.opt.Dir, folder.Table, "data.db")
+	write := func(value string) (at int64, stored []byte) {
+		g.do(m, "HSET", "large", "field", value)
+		_, err := m.Backup(t.Context(), io.Discard, BackupOptions{})
+		must(t, err)
+		file, err := os.ReadFile(path)
+		must(t, err)
+		i := bytes.Index(file, []byte(value))
+		return int64(i), file[i:][:len(value)+rowSum]
+	}
+	_, former := write("the former value")
+	at, _ := write("the latter value")
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	must(t, err)
+	_, err = f.WriteAt(former, at)
+	must(t, errors.Join(err, f.Close()))
+
+	_, _, err = NewAdmin(m.opt.Dir).Backup(t.Context(), io.Discard, BackupOptions{})
+	if wantCode(t, err, fault.Damaged); !strings.Contains(m.damage(), "not those that were written last") {
+		t.Errorf("the status says: %s", m.damage())
+	}
 }

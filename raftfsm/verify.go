@@ -11,7 +11,25 @@ import (
 // and with the hash in the state: that of the keys and of the requests that
 // were carried out. For what it takes, see keyspace.Verify.
 func Verify(rows storage.Reader, state storage.State) error {
-	keys, err := state.Hash, error(nil)
+	keys, err := hashOfKeys(rows, state)
+	if err != nil {
+		return err
+	}
+	return keyspace.Verify(rows, keys)
+}
+
+// Audit is a storage.Audit. For how it differs from Verify, see keyspace.Audit.
+func Audit(rows storage.Reader, state storage.State) (storage.Auditor, error) {
+	keys, err := hashOfKeys(rows, state)
+	if err != nil {
+		return nil, err
+	}
+	return keyspace.NewAudit(rows, keys), nil
+}
+
+// hashOfKeys checks the state machine's own rows, and gives the hash of the state without them.
+func hashOfKeys(rows storage.Reader, state storage.State) (keys storage.Hash, err error) {
+	keys = state.Hash
 	rows.Ascend([]byte{systemRow}, []byte{systemRow + 1}, func(key, value []byte) bool {
 		if len(key) != len(historyRow([16]byte{})) || key[1] != repeatRow {
 			err = fmt.Errorf("row %q is none of the state machine's", key)
@@ -24,8 +42,5 @@ func Verify(rows storage.Reader, state storage.State) error {
 		keys = keys.Sub(storage.RowHash(key, value))
 		return true
 	})
-	if err != nil {
-		return err
-	}
-	return keyspace.Verify(rows, keys)
+	return keys, err
 }

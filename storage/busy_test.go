@@ -168,7 +168,7 @@ func (b *busy) read() error {
 
 // send gives another table what the data file holds.
 func (b *busy) send(to *DB) error {
-	s, err := b.db.OpenProofreadStream()
+	s, err := b.db.OpenProofreadStream(asWalked)
 	if errors.Is(err, ErrNoRoom) || errors.Is(err, ErrUnsettled) {
 		return nil // the list of free pages cannot be written now
 	}

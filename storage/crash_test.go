@@ -536,7 +536,7 @@ func TestInstallWhileFinishing(t *testing.T) {
 	if got := dbContents(t, db); !maps.Equal(got, map[string]string{"new": "table"}) {
 		t.Errorf("rows %v", got)
 	}
-	s, err := db.OpenProofreadStream()
+	s, err := db.OpenProofreadStream(asWalked)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -434,7 +434,7 @@ func (m *machine) Restart(t *rapid.T) {
 }
 
 func (m *machine) Send(t *rapid.T) {
-	s, err := m.db.OpenProofreadStream()
+	s, err := m.db.OpenProofreadStream(asWalked)
 	if errors.Is(err, ErrNoRoom) && m.db.file.unlisted() {
 		return
 	}

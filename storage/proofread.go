@@ -51,12 +51,7 @@ func (db *DB) Proofread(from []byte, limit int64) (Passage, error) {
 	defer b.release()
 
 	var p Passage
-	var damage error
-	rows := &fileRows{bucket: b.rows.bucket, tree: b.rows.tree, damaged: func(err error) {
-		damage = fmt.Errorf("%w: %w", ErrDamaged, err)
-		panic(damage)
-	}}
-	fault := guarded(func() error {
+	err := b.readWarily(func(rows *fileRows) error {
 		c := rows.Cursor(patience{})
 		k, v := c.Seek(from)
 		for ; k != nil && p.Bytes < limit; k, v = c.Next() {
@@ -66,30 +61,67 @@ func (db *DB) Proofread(from []byte, limit int64) (Passage, error) {
 		p.Next = bytes.Clone(k)
 		return nil
 	})
-	if err := cmp.Or(damage, fault); err != nil {
+	if err != nil {
 		b.file.noteDamage(err)
 		return Passage{}, err
 	}
 	return p, nil
 }
 
+// readWarily has damage end fn, and not the process.
+func (b *base) readWarily(fn func(*fileRows) error) error {
+	var damage error
+	rows := &fileRows{bucket: b.rows.bucket, tree: b.rows.tree, damaged: func(err error) {
+		damage = fmt.Errorf("%w: %w", ErrDamaged, err)
+		panic(damage)
+	}}
+	err := guarded(func() error { return fn(rows) })
+	return cmp.Or(damage, err)
+}
+
+// Audit makes an Auditor for a table. It may read some of its rows for that; an error says that these are wrong.
+type Audit func(Reader, State) (Auditor, error)
+
+// Auditor is how the layer above finds what no page or row shows by itself: an older version of
+// a leaf, as a write that the disk has lost leaves it.
+type Auditor interface {
+	// Row is told of every row once, in no order. It must not keep the bytes.
+	Row(key, value []byte)
+	// Err says afterwards why they are not those of the State, if they are not.
+	Err() error
+}
+
+func (b *base) auditor(audit Audit) (a Auditor, _ error) {
+	err := b.readWarily(func(rows *fileRows) (err error) {
+		if a, err = audit(&offlineFile{base: &base{file: b.file, tx: b.tx, rows: rows, state: b.state}}, b.state); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		return nil
+	})
+	return a, err
+}
+
 // proofreader is written a data file from its first byte to its last, and fails with ErrDamaged if
 // a page or a row is. It keeps one node at a time, and nodes come in no order. That they are a tree it sees by a sum:
 // each but the root is named once by a branch, with the key that it begins with.
 type proofreader struct {
-	r      fileReader // its used pages are those that are not of the rows' tree
-	root   uint64     // of that tree
-	at     int64      // bytes that were written
-	node   []byte     // what has come of the present one
-	size   int64      // of that node; a page as long as the first is not whole
-	unmet  Hash       // over the nodes that were named, less those that have come
-	damage error
+	r       fileReader // its used pages are those that are not of the rows' tree
+	root    uint64     // of that tree
+	at      int64      // bytes that were written
+	node    []byte     // what has come of the present one
+	size    int64      // of that node; a page as long as the first is not whole
+	unmet   Hash       // over the nodes that were named, less those that have come
+	auditor Auditor
+	damage  error
 }
 
 // newProofreader reads from file what is not of the rows' tree: a few pages, and the list of the free ones.
-func newProofreader(file io.ReaderAt) *proofreader {
-	p := new(proofreader)
-	p.r = fileReader{file: file, most: sweep{sweepPages, sweepBytes}, row: func(_, _ []byte) bool { return true }}
+func newProofreader(file io.ReaderAt, a Auditor) *proofreader {
+	p := &proofreader{auditor: a, r: fileReader{file: file, most: sweep{sweepPages, sweepBytes}}}
+	p.r.row = func(key, value []byte) bool {
+		a.Row(key, value)
+		return true
+	}
 	p.r.found = func(err error) bool {
 		p.damage = fmt.Errorf("%w: %w", ErrDamaged, err)
 		return false
@@ -112,10 +144,18 @@ func (p *proofreader) Write(b []byte) (int, error) {
 		}
 		p.at, rest = p.at+int64(len(piece)), rest[len(piece):]
 	}
-	if p.at == m.size() && p.unmet != (Hash{}) {
-		p.r.damaged("its branches speak of other pages than it has")
+	if p.at == m.size() && p.damage == nil {
+		p.end()
 	}
 	return len(b), p.damage
+}
+
+func (p *proofreader) end() {
+	if p.unmet != (Hash{}) {
+		p.r.damaged("its branches speak of other pages than it has")
+	} else if err := p.auditor.Err(); err != nil {
+		p.r.found(err)
+	}
 }
 
 func (p *proofreader) begin(first []byte) (err error) {

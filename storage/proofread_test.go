@@ -30,6 +30,34 @@ func worn(t testing.TB) *DB {
 	return db
 }
 
+// lenient is an Auditor who takes any rows.
+type lenient struct{}
+
+func (lenient) Row(_, _ []byte) {}
+func (lenient) Err() error      { return nil }
+
+// unheard is an Auditor who waits for rows of this sum.
+type unheard Hash
+
+func (u *unheard) Row(key, value []byte) { *u = unheard(Hash(*u).Sub(RowHash(key, value))) }
+
+func (u *unheard) Err() error {
+	if *u != (unheard{}) {
+		return errors.New("the auditor was told of other rows than he has read")
+	}
+	return nil
+}
+
+// asWalked is an Audit of whether a stream has the rows that a walk comes to.
+func asWalked(rows Reader, _ State) (Auditor, error) {
+	var sum Hash
+	rows.Ascend(nil, nil, func(key, value []byte) bool {
+		sum = sum.Add(RowHash(key, value))
+		return true
+	})
+	return new(unheard(sum)), nil
+}
+
 // The oracle is what a restore reads a backup's pages with.
 func TestAProofreaderRefusesWhatARestoreWould(t *testing.T) {
 	t.Parallel()
@@ -46,7 +74,7 @@ func TestAProofreaderRefusesWhatARestoreWould(t *testing.T) {
 		if err := r.all(int64(len(file)), boltPage); err != nil {
 			t.Fatal(err)
 		}
-		p := newProofreader(bytes.NewReader(file))
+		p := newProofreader(bytes.NewReader(file), lenient{})
 		for rest, n := file, boltPage; len(rest) > 0 && got == nil; rest, n = rest[n:], min(len(rest)-n, 1+rng.IntN(3*boltPage)) {
 			_, got = p.Write(rest[:n])
 		}
@@ -90,17 +118,21 @@ func TestProofreadingComesToEachRowOnce(t *testing.T) {
 // The table of a test fails it if the process is to end.
 func TestDamageThatWasLookedForIsKnownUntilTheFileIsReplaced(t *testing.T) {
 	t.Parallel()
-	for name, look := range map[string]func(*DB) error{
-		"rows": func(db *DB) error { _, err := db.Proofread(nil, 1<<30); return err },
-		"a stream": func(db *DB) error {
-			s, err := db.OpenProofreadStream()
+	streamed := func(audit Audit) func(*DB) error {
+		return func(db *DB) error {
+			s, err := db.OpenProofreadStream(audit)
 			if err != nil {
 				return err
 			}
 			defer s.Close()
 			_, err = io.CopyN(io.Discard, s, s.Size())
 			return err
-		},
+		}
+	}
+	for name, look := range map[string]func(*DB) error{
+		"rows":     func(db *DB) error { _, err := db.Proofread(nil, 1<<30); return err },
+		"a stream": streamed(func(Reader, State) (Auditor, error) { return lenient{}, nil }),
+		"an audit": streamed(asWalked),
 	} {
 		db := worn(t)
 		set(db, 9, "last", "precious")

@@ -51,14 +51,14 @@ type Stream struct {
 // of the next one only, it waits for that to be finished: it is a large one, there is
 // little room, or the last process was ended while it wrote it. So it does for
 // any checkpoint if the file has no list of its free pages (freelist.go, draft.go).
-func (db *DB) OpenStream() (*Stream, error) { return db.openStream(false) }
+func (db *DB) OpenStream() (*Stream, error) { return db.openStream(nil) }
 
 // OpenProofreadStream is OpenStream for a snapshot that nobody looks into until it is needed.
-// Pages and rows are checked as they pass. If one is damaged, Read fails with ErrDamaged before
+// Pages and rows are checked as they pass, and audited. If anything is wrong, Read fails with ErrDamaged before
 // the end, and Damage tells of it.
-func (db *DB) OpenProofreadStream() (*Stream, error) { return db.openStream(true) }
+func (db *DB) OpenProofreadStream(audit Audit) (*Stream, error) { return db.openStream(audit) }
 
-func (db *DB) openStream(proofread bool) (*Stream, error) {
+func (db *DB) openStream(audit Audit) (*Stream, error) {
 	b, err := db.wholeBase()
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (db *DB) openStream(proofread bool) (*Stream, error) {
 	context.AfterFunc(s.ctx, func() { _ = r.CloseWithError(ErrClosed) })
 	go func() {
 		out := &spool{db: db, from: b, used: s.used, to: w}
-		err := b.writeTo(out, proofread)
+		err := b.writeTo(out, audit)
 		if errors.Is(err, ErrDamaged) {
 			b.file.noteDamage(err)
 		}
@@ -137,16 +137,22 @@ func (db *DB) listedBase() (*base, error) {
 	return db.base, nil
 }
 
-// writeTo writes the data file and the trailer.
-func (b *base) writeTo(w io.Writer, proofread bool) error {
+// writeTo writes the data file and the trailer. With an audit it is proofread.
+func (b *base) writeTo(w io.Writer, audit Audit) error {
 	sum := sha256.New()
 	buf := bufio.NewWriterSize(w, streamChunk)
-	proof, to := newProofreader(bytes.NewReader(mapOf(b.tx))), io.MultiWriter(buf, sum)
-	if proofread {
+	var proof *proofreader
+	to := io.MultiWriter(buf, sum)
+	if audit != nil {
+		auditor, err := b.auditor(audit)
+		if err != nil {
+			return err
+		}
+		proof = newProofreader(bytes.NewReader(mapOf(b.tx)), auditor)
 		to = io.MultiWriter(proof, to)
 	}
 	n, err := b.tx.WriteTo(&blanking{to: to, file: b.file.raw})
-	if proof.damage != nil {
+	if proof != nil && proof.damage != nil {
 		return proof.damage // of which bbolt may pass on the text only
 	}
 	if err != nil {

@@ -88,7 +88,7 @@ func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
 }
 
 // Whatever row is lost, has another value, or stands under another key as well.
-func TestVerifyMissesNoRow(t *testing.T) {
+func TestVerifyAndAuditMissNoRow(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := variety(t)
@@ -110,7 +110,7 @@ func TestVerifyMissesNoRow(t *testing.T) {
 			"with another owner, again": func() { s.Rows.Set(elsewhere, r.Value) },
 		} {
 			s.Rows.Mark()
-			if damage(); s.Verify() == nil {
+			if damage(); s.Verify() == nil || s.Audit() == nil {
 				t.Errorf("row %q is %s, and nothing is found", r.Key, what)
 			}
 			s.Rows.Rollback()

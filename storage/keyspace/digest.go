@@ -30,9 +30,6 @@ func Digest(rows storage.Reader, from []byte, limit int64, progress func(bytes i
 	for slot := range storage.RoomCount {
 		d.rooms = append(d.rooms, appendNumber(nil, number(rows, slot)))
 	}
-	for _, typ := range []Type{Hash, Set, ZSet, List, Stream, String} {
-		d.owned = append(d.owned, rowsOf(typ)...)
-	}
 	row, own, err := decodeStart(from)
 	if err != nil {
 		return Extent{}, err
@@ -79,7 +76,6 @@ func decodeStart(b []byte) (row, own []byte, err error) {
 type digest struct {
 	rows     storage.Reader
 	rooms    [][]byte // numbers of those that are in a slot
-	owned    []byte   // kinds of rows that belong to objects
 	limit    int64
 	progress func(bytes int64) error
 	told     int64 // to progress, last
@@ -156,7 +152,7 @@ func (d *digest) add(k, v, start, own []byte) (more bool) {
 
 // skip gives where to go on if a row does not count by itself, nil if it does.
 func (d *digest) skip(k []byte) []byte {
-	if bytes.IndexByte(d.owned, k[0]) >= 0 {
+	if bytes.IndexByte(kindsOfObjects(), k[0]) >= 0 {
 		return []byte{k[0] + 1}
 	}
 	switch k[0] {

@@ -397,6 +397,14 @@ func rowsOf(typ Type) []byte {
 	return []byte{rowStream}
 }
 
+// kindsOfObjects are the first bytes of rows that go on with an object's id.
+func kindsOfObjects() []byte {
+	return []byte{rowHash, rowField, rowSet, rowZSet, rowStream, rowList, rowChunk}
+}
+
+// kindsOfRooms are those of rows that go on with a room's number.
+func kindsOfRooms() []byte { return []byte{rowMeta, rowScan, rowExpiry, rowWake} }
+
 // putRow sets a row of an object's own; old is its value before, if it had one.
 // Neither key nor value is kept.
 func (t *Tx) putRow(o *object, key, old []byte, had bool, value []byte) {

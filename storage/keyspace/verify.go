@@ -45,12 +45,16 @@ func (v *verifier) table(hash storage.Hash) {
 	for slot := range storage.RoomCount {
 		v.room(slot)
 	}
-	if v.total != hash {
-		v.fail("the hash of the state is %s, the rows give %s", hash, v.total)
-	}
+	v.totals(hash)
 	v.left()
 	v.strays()
 	v.orphans()
+}
+
+func (v *verifier) totals(hash storage.Hash) {
+	if v.total != hash {
+		v.fail("the hash of the state is %s, the rows give %s", hash, v.total)
+	}
 }
 
 // lacks notes a row that an index ought to have, and says whether it is known not to.
@@ -88,7 +92,7 @@ func (v *verifier) room(slot int) {
 	v.times = map[byte]int64{}
 	prefix := append([]byte{rowMeta}, numbered...)
 	v.rows.Ascend(prefix, storage.EndOf(prefix), func(k, val []byte) bool {
-		v.key(&object{row: k, head: len(prefix), slot: slot}, val, &want)
+		v.key(&object{row: k, head: len(prefix), slot: slot}, val, &want, v.contents)
 		return true
 	})
 	if have != want {
@@ -108,8 +112,8 @@ func (v *verifier) room(slot int) {
 	}
 }
 
-// key checks a key and adds it to what is known of its room.
-func (v *verifier) key(o *object, value []byte, room *storage.Room) {
+// key checks a meta row, adds it to what is known of its room, and has its contents looked at.
+func (v *verifier) key(o *object, value []byte, room *storage.Room, contents func(*object)) {
 	// A row that is shorter than it must be is a finding like any other.
 	defer func() {
 		if r := recover(); r != nil {
@@ -143,6 +147,10 @@ func (v *verifier) key(o *object, value []byte, room *storage.Room) {
 	if v.lacks(scanRow(o.row, o.head), o.owned()) {
 		v.fail("key %q: not in the scan index, or with other rows than its own", o.key())
 	}
+	contents(o)
+}
+
+func (v *verifier) contents(o *object) {
 	if !o.apart {
 		v.body(o)
 		return
@@ -392,7 +400,7 @@ func (v *verifier) left() {
 
 // strays looks for keys in no room.
 func (v *verifier) strays() {
-	for _, first := range []byte{rowMeta, rowScan, rowExpiry, rowWake} {
+	for _, first := range kindsOfRooms() {
 		v.unclaimed(first, "is in no room", func(k []byte) []byte {
 			for _, room := range v.rooms {
 				if bytes.HasPrefix(k[1:], room) {
@@ -413,11 +421,7 @@ func (v *verifier) orphans() {
 			v.fail("two keys have the rows of object %d", v.owned[i])
 		}
 	}
-	among := func(objects []uint64, k []byte) bool {
-		_, ok := slices.BinarySearch(objects, binary.BigEndian.Uint64(k[1:]))
-		return ok
-	}
-	for _, first := range []byte{rowHash, rowField, rowSet, rowZSet, rowStream, rowList, rowChunk} {
+	for _, first := range kindsOfObjects() {
 		v.unclaimed(first, "belongs to no key", func(k []byte) []byte {
 			if len(k) < 9 {
 				return nil
@@ -438,6 +442,12 @@ func (v *verifier) orphans() {
 		}
 		return true
 	})
+}
+
+// among says whether a row is of one of some objects, which are sorted.
+func among(objects []uint64, row []byte) bool {
+	_, ok := slices.BinarySearch(objects, binary.BigEndian.Uint64(row[1:]))
+	return ok
 }
 
 // leapAfter is after how many bytes of rows with one owner the rest of them is left out. To begin

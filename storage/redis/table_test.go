@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -127,6 +128,7 @@ func TestOnTheTableOfANode(t *testing.T) {
 			switch m.R.IntN(150) {
 			case 0:
 				disk.checkpoint(t)
+				audit(t, disk.db)
 			case 1:
 				disk.checkpoint(t)
 				if err := disk.db.Close(); err != nil {
@@ -189,6 +191,7 @@ func TestWhatAFlushLeavesIsCollected(t *testing.T) {
 	left := 0
 	for i := range 100 {
 		disk.checkpoint(t)
+		audit(t, disk.db)
 		if err := disk.db.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -209,6 +212,21 @@ func TestWhatAFlushLeavesIsCollected(t *testing.T) {
 		t.Errorf("%d rows are left, want the 2 of the new key", left)
 	}
 	if err := disk.db.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// audit reads the data file as a backup does, however far the removal of its garbage has come.
+func audit(t *testing.T, db *storage.DB) {
+	t.Helper()
+	s, err := db.OpenProofreadStream(func(rows storage.Reader, s storage.State) (storage.Auditor, error) {
+		return keyspace.NewAudit(rows, s.Hash), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if _, err := io.Copy(io.Discard, s); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -206,5 +206,21 @@ func (s *State) Write(fn func(tx *keyspace.Tx) error) error {
 // Read gives a read-only window.
 func (s *State) Read() *keyspace.Tx { return keyspace.NewReader(&s.Rows, s.Now) }
 
-// Verify is keyspace.Verify on the rows and the hash.
-func (s *State) Verify() error { return keyspace.Verify(&s.Rows, s.Hash) }
+// Verify is keyspace.Verify on the rows and the hash. It panics if that takes what Audit refuses.
+func (s *State) Verify() error {
+	err, audited := keyspace.Verify(&s.Rows, s.Hash), s.Audit()
+	if err == nil && audited != nil {
+		panic(audited)
+	}
+	return err
+}
+
+// Audit tells a keyspace.Audit of the rows, the last one first.
+func (s *State) Audit() error {
+	a := keyspace.NewAudit(&s.Rows, s.Hash)
+	s.Rows.Descend(nil, nil, func(k, v []byte) bool {
+		a.Row(k, v)
+		return true
+	})
+	return a.Err()
+}

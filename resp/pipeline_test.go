@@ -316,6 +316,32 @@ func TestLongReadsAmongShortOnes(t *testing.T) {
 	}
 }
 
+func TestAWatchDuringAnElectionHoldsForAClientWhoIgnoresItsError(t *testing.T) {
+	store := newFakeStore()
+	srv := startServer(t, Config{}, store)
+	c, other := dial(t, srv.Addr()), dial(t, srv.Addr())
+	failReads := func(err error) {
+		store.mu.Lock()
+		defer store.mu.Unlock()
+		store.readErr = err
+	}
+	for changed, want := range map[string]string{"balance": `"other"`, "another key": `"own"`} {
+		failReads(command.ErrNoLeader)
+		if got := c.do("WATCH", "balance"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+			t.Fatalf("WATCH answers %s", got)
+		}
+		failReads(nil)
+		c.do("GET", "balance")
+		other.do("SET", changed, "other")
+		c.do("MULTI")
+		c.do("SET", "balance", "own")
+		c.do("EXEC")
+		if got := c.do("GET", "balance"); got != want {
+			t.Errorf("%s was changed meanwhile, and the balance is %s", changed, got)
+		}
+	}
+}
+
 // A client learns whether its write may have happened.
 func TestErrorsOfTheGroup(t *testing.T) {
 	for _, tc := range []struct {

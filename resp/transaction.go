@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -34,7 +35,7 @@ type transaction struct {
 	watches []command.Watch
 	known   map[watchedKey]uint64 // revisions of what watches holds
 	keys    int                   // bytes that both take, roughly
-	stale   bool                  // a watched key was another one when it was read
+	stale   bool                  // a watched key was another one when it was read, or could not be looked at
 
 	// Of one that writes, after EXEC:
 	request command.Request
@@ -136,14 +137,13 @@ func (s *session) queue(e *entry, args [][]byte) {
 	s.run.answer(command.Simple("QUEUED"))
 }
 
-// watch notes at which revision the keys are, as the group knows them.
+// watch notes at which revision the keys are, as the group knows them. If the group cannot be asked, that is
+// the answer, and they are watched as this node knows them: Redis's WATCH does not fail, so many a client does not look.
 func (s *session) watch(args [][]byte) (command.Reply, error) {
 	if s.tx.open {
 		return command.Reply{}, errWatchInside
 	}
-	if err := s.catchUp(); err != nil {
-		return command.Reply{}, storeError(err, command.ErrUnconfirmed)
-	}
+	unconfirmed := s.catchUp()
 	look := s.server.store.View
 	if len(args) > viewReads {
 		look = s.server.store.Walk
@@ -157,7 +157,8 @@ func (s *session) watch(args [][]byte) (command.Reply, error) {
 		return nil
 	})
 	s.weighTx()
-	if err != nil {
+	s.tx.stale = s.tx.stale || err != nil
+	if err := cmp.Or(unconfirmed, err); err != nil {
 		return command.Reply{}, storeError(err, command.ErrUnconfirmed)
 	}
 	return command.OK, nil

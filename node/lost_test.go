@@ -99,6 +99,7 @@ func TestALoneMemberWhoseLogIsDamagedKeepsWhatIsWhole(t *testing.T) {
 	const writes = 20
 	g := form(t, 1, func(o *Options) { o.Limits.SegmentBytes = 64 << 10 })
 	dir := g.members[0].opt.Dir
+	g.do(g.members[0], "DEL", "write 00")
 	g.members[0].checkpoint()
 	for i := range writes {
 		g.do(g.members[0], "SET", "x", fmt.Sprintf("write %02d%s", i+1, strings.Repeat(".", 4<<10)))
@@ -119,13 +120,15 @@ func TestALoneMemberWhoseLogIsDamagedKeepsWhatIsWhole(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(log string)
 		starts bool // and ends when it comes to the entry
+		past   bool // the table has what was in it
 		left   int  // writes
 	}{
-		"the record is gone":            {damage: func(log string) { must(t, os.Remove(filepath.Join(log, "wal-meta.db"))) }, left: writes},
-		"the record names another file": {damage: change(`"ID":1,`, `"ID":3,`), left: writes},
-		"the record lacks all files":    {damage: change(`"Segments"`, `"Segmdnts"`), left: writes},
-		"the last file has rotted":      {damage: change("write 18", "write 08"), left: 17},
-		"a full file has rotted":        {damage: change("write 05", "write 04"), left: 4, starts: true},
+		"the record is gone":                {damage: func(log string) { must(t, os.Remove(filepath.Join(log, "wal-meta.db"))) }, left: writes},
+		"the record names another file":     {damage: change(`"ID":1,`, `"ID":3,`), left: writes},
+		"the record lacks all files":        {damage: change(`"Segments"`, `"Segmdnts"`), left: writes},
+		"the last file has rotted":          {damage: change("write 18", "write 08"), left: 17},
+		"a full file has rotted":            {damage: change("write 05", "write 04"), left: 4, starts: true},
+		"the checkpoint's entry has rotted": {damage: change("write 00", "write 40"), left: writes, starts: true, past: true},
 	} {
 		damaged := copyOf(t, dir)
 		c.damage(filepath.Join(damaged, folder.Log))
@@ -144,7 +147,7 @@ func TestALoneMemberWhoseLogIsDamagedKeepsWhatIsWhole(t *testing.T) {
 		must(t, err)
 		g.restart(0, damaged)
 		waitReady(t, g.members[0])
-		if got := get(t, g.members[0], "x"); !strings.HasPrefix(got, fmt.Sprintf("write %02d", c.left)) || r.Damage == "" {
+		if got := get(t, g.members[0], "x"); !strings.HasPrefix(got, fmt.Sprintf("write %02d", c.left)) || r.Damage == "" && !c.past {
 			t.Errorf("%s: a recovery tells of %q and leaves %.8q", name, r.Damage, got)
 		}
 		g.kill(0)

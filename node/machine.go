@@ -219,10 +219,8 @@ func (m *machine) openState(n *Node) error {
 	m.wal = &watchedLog{LogStore: files, observed: n.metrics.append.Update, grown: make(chan struct{}, 1)}
 	m.wal.step = n.opt.Limits.need(n.opt.disk(n.opt.Dir).Total) / 16
 	m.guarded = raftfsm.NewLogStore(m.wal, n.opt.Fatal)
-	if err := raftfsm.Reconcile(m.db, m.guarded); errors.Is(err, raftfsm.ErrTableOld) {
-		return fault.New(fault.Damaged, err.Error()+". The file of the table is gone, or an older one is in its place; what this member has promised is in its log. "+reseedHelps)
-	} else if err != nil {
-		return fmt.Errorf("bringing log and table in line: %w", err)
+	if err := m.reconcile(n.opt.recovering != nil); err != nil {
+		return err
 	}
 	logs, err := raft.NewLogCache(logCache, raftfsm.NewLogBeside(m.guarded, m.db))
 	if err != nil {
@@ -234,6 +232,22 @@ func (m *machine) openState(n *Node) error {
 	n.applied.reach(st.Index)
 	n.readTime.advance(st.Clock)
 	return nil
+}
+
+// reconcile brings log and table in line. A recovery is what helps if an entry is damaged, so none keeps it from beginning.
+func (m *machine) reconcile(recovering bool) error {
+	logs := m.guarded
+	if recovering {
+		logs = raftfsm.NewLogStore(m.wal, func(error) {})
+	}
+	switch err := raftfsm.Reconcile(m.db, logs); {
+	case err == nil, recovering && errors.Is(err, raftfsm.ErrUncompared) && !mayPass(err):
+		return nil
+	case errors.Is(err, raftfsm.ErrTableOld):
+		return fault.New(fault.Damaged, err.Error()+". The file of the table is gone, or an older one is in its place; what this member has promised is in its log. "+reseedHelps)
+	default:
+		return fmt.Errorf("bringing log and table in line: %w", err)
+	}
 }
 
 // observe hears from the state machine, on the apply goroutine, when readers

@@ -154,7 +154,7 @@ func (n *Node) replay(ctx context.Context, broken *error) (logEnd, error) {
 			return end, err
 		}
 		l := new(raft.Log)
-		if err := entries.GetLog(index, l); errors.As(err, new(syscall.Errno)) { // the disk may do better next time
+		if err := entries.GetLog(index, l); mayPass(err) {
 			return end, err
 		} else if err != nil {
 			end.damage = err.Error()
@@ -177,6 +177,9 @@ func (n *Node) replay(ctx context.Context, broken *error) (logEnd, error) {
 	}
 	return end, nil
 }
+
+// mayPass says of an error in reading whether the disk may do better next time.
+func mayPass(err error) bool { return errors.As(err, new(syscall.Errno)) }
 
 // divide tells those who stay from those who go.
 func (e logEnd) divide(self string, keep []string) (kept, dropped []folder.Member, err error) {

@@ -12,6 +12,9 @@ import (
 // ErrTableOld: the table lacks entries that the log does not have any more.
 var ErrTableOld = errors.New("entries between table and log are missing")
 
+// ErrUncompared: the entry at which the log meets the table cannot be read. Nothing was changed.
+var ErrUncompared = errors.New("log and table cannot be compared")
+
 // CheckReach looks whether log and table still reach to where they have been:
 // files may be gone, or older ones in their place. Such a member has forgotten
 // what it has acknowledged, and raft and Reconcile would take it for one that lags.
@@ -55,9 +58,10 @@ func CheckReach(db *storage.DB, log interface {
 // its log has a log that ends below the table, or one that contradicts it;
 // raft would never get another entry into such a log. The table is right:
 // what it holds is committed. Nothing committed can be in a log that ends
-// below it, or in one that has an entry of another term where the table ends.
+// below it, or in one that has an entry of another term where the table ends,
+// or of an earlier term above that: it went on from a restore which the group has not taken.
 //
-// A log that begins above the table's end lacks entries that the table needs:
+// Any other log that begins above the table's end lacks entries that the table needs:
 // that is ErrTableOld.
 func Reconcile(db *storage.DB, logs raft.LogStore) error {
 	_, at := db.Checkpointed()
@@ -69,21 +73,8 @@ func Reconcile(db *storage.DB, logs raft.LogStore) error {
 	if err != nil {
 		return fmt.Errorf("comparing log and table: %w", err)
 	}
-	if last == 0 {
-		return nil
-	}
-	if first > at.Index+1 {
-		return fmt.Errorf("%w: the log begins at entry %d, the table ends at %d", ErrTableOld, first, at.Index)
-	}
-	useless := last < at.Index
-	if !useless {
-		useless, err = contradicts(logs, at)
-		if err != nil {
-			return fmt.Errorf("comparing log and table: %w", err)
-		}
-	}
-	if !useless {
-		return nil
+	if useless, err := Superseded(logs, first, last, at); !useless {
+		return err
 	}
 	if err := logs.DeleteRange(first, last); err != nil {
 		return fmt.Errorf("removing log entries %d to %d, which the table at %d has overtaken: %w", first, last, at.Index, err)
@@ -91,18 +82,21 @@ func Reconcile(db *storage.DB, logs raft.LogStore) error {
 	return nil
 }
 
-// contradicts says whether the log has an entry of another term where the
-// table ends.
-func contradicts(logs raft.LogStore, at storage.Meta) (bool, error) {
-	if at.Index == 0 {
-		return false, nil
+// Superseded says whether Reconcile removes a log with these bounds beside a table of that checkpoint. Its errors are the same.
+func Superseded(logs raft.LogStore, first, last uint64, at storage.Meta) (bool, error) {
+	if last == 0 || last < at.Index {
+		return last > 0, nil
 	}
 	var l raft.Log
-	err := logs.GetLog(at.Index, &l)
-	if errors.Is(err, raft.ErrLogNotFound) {
-		return false, nil // the log begins right above the table
+	switch err := logs.GetLog(max(first, at.Index), &l); {
+	case err != nil:
+		return false, fmt.Errorf("%w: %w", ErrUncompared, err)
+	case l.Term < at.Term || l.Term > at.Term && l.Index == at.Index:
+		return true, nil
+	case first > at.Index+1:
+		return false, fmt.Errorf("%w: the log begins at entry %d, the table ends at %d", ErrTableOld, first, at.Index)
 	}
-	return err == nil && l.Term != at.Term, err
+	return false, nil
 }
 
 // LogBeside is the log of a member that runs, beside its table.

@@ -487,6 +487,9 @@ func TestReconcile(t *testing.T) {
 		"log ends below the table":   {10, 5, 9, 1, [2]uint64{}, false},
 		"conflicting suffix":         {10, 5, 15, 2, [2]uint64{}, false},
 		"hole":                       {10, 12, 15, 1, [2]uint64{12, 15}, true},
+		"astray, right above":        {10, 11, 15, 0, [2]uint64{}, false},
+		"astray, far above":          {10, 12, 15, 0, [2]uint64{}, false},
+		"hole, and later terms":      {10, 12, 15, 2, [2]uint64{12, 15}, true},
 		"hole at the beginning":      {0, 2, 5, 1, [2]uint64{2, 5}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

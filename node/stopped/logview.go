@@ -106,8 +106,8 @@ func (v *logView) misfits(at storage.Meta) (found []string) {
 	if v.damage != nil {
 		found = append(found, v.damage.Error())
 	}
-	if v.last != 0 && v.first > at.Index+1 {
-		found = append(found, fmt.Sprintf("the log begins at entry %d, the table ends at %d: the entries between are missing", v.first, at.Index))
+	if _, err := raftfsm.Superseded(v.WAL, v.first, v.last, at); errors.Is(err, raftfsm.ErrTableOld) {
+		found = append(found, err.Error())
 	}
 	if at.Logged && v.last < at.Index && v.damage == nil {
 		found = append(found, fmt.Sprintf("the log ends at entry %d, and has had entry %d: files of it are gone, or older ones are in their place", v.last, at.Index))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/raftfsm"
+	"github.com/parlorchat/parlor/storage"
 )
 
 // disk is what outlives a process. The group's mutex guards it.
@@ -52,10 +54,17 @@ func (d *disk) end() position {
 }
 
 // reconcile is raftfsm.Reconcile.
-func (d *disk) reconcile() {
-	if l, ok := d.entry(d.table.Index); d.end().index < d.table.Index || ok && l.Term != d.table.Term {
+func (d *disk) reconcile() error {
+	first, last := d.bounds()
+	log := raft.NewInmemStore()
+	for i := range d.log {
+		_ = log.StoreLog(&d.log[i])
+	}
+	useless, err := raftfsm.Superseded(log, first, last, storage.Meta{Index: d.table.Index, Term: d.table.Term})
+	if useless {
 		d.log = nil
 	}
+	return err
 }
 
 // look calls f with the process's disk.

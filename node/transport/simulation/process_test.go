@@ -40,12 +40,11 @@ func (g *group) start(m *member) *process {
 	p := &process{id: m.id, group: g, history: g.history, ended: make(chan struct{}), further: make(chan struct{}, 1), filing: make(chan struct{}, 1)}
 	g.mu.Lock()
 	p.disk = m.disk
-	p.disk.reconcile()
+	if err := p.disk.reconcile(); err != nil {
+		g.history.violate("%s cannot start: %v", p.id, err)
+	}
 	p.applied.Store(new(p.disk.table))
 	p.note("starts with a table of %v, and a log up to %v", p.disk.table.position(), p.disk.end())
-	if first, _ := p.disk.bounds(); first > p.disk.table.Index+1 {
-		g.history.violate("a hole: the log of %s begins at %d, its table ends at %d", p.id, first, p.disk.table.Index)
-	}
 	g.mu.Unlock()
 
 	c := raft.DefaultConfig()

@@ -30,7 +30,7 @@ func TestGroupsLoseNothingAndGoOn(t *testing.T) {
 			growing: changing, changing: changing, restoring: chance(0.3),
 		}
 	}, func(g *group) {
-		g.storm()
+		g.storm(blows)
 		g.calm(g.minority()...)
 	})
 }
@@ -95,7 +95,7 @@ func (g *group) employ() {
 }
 
 // storm has some kinds of trouble and lacks others, which would hide what these lead to (Groce et al., "Swarm Testing").
-func (g *group) storm() {
+func (g *group) storm(blows int) {
 	w := &weather{
 		line: pick(time.Millisecond, 30*time.Millisecond), sync: pick(time.Millisecond, 30*time.Millisecond), refusing: chance(0.5),
 		late: pick(0, 0.02, 0.2), echo: pick(0, 0.05, 0.5), broken: pick(0, 0.02, 0.3), dawdle: pick(0, 0.003, 0.03), crash: pick(0, 0.03, 0.3),

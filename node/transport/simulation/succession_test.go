@@ -37,6 +37,23 @@ func TestAMajorityElectsALeaderWhateverWasLeftHalfDone(t *testing.T) {
 	})
 }
 
+// Leaders restore backups while they reach a minority, or just a majority. The storm comes when the tables meet.
+func TestTablesThatHavePartedBecomeOneAgain(t *testing.T) {
+	simulate(t, func() shape {
+		return shape{size: pick(3, 3, 5), appendMost: pick(1, 8), trailing: pick[uint64](16, 1000), restoring: true}
+	}, func(g *group) {
+		for range pick(1, 2, 3) {
+			if leader := g.leader(); leader != nil {
+				g.part(append(g.minority(), leader.id)...)
+				go leader.restore()
+			}
+			time.Sleep(while())
+		}
+		g.storm(blows / 3)
+		g.calm()
+	})
+}
+
 func TestTheOthersGoOnWhenAPromotionAndAnElectionAreInterrupted(t *testing.T) {
 	run(t, shape{size: 4, appendMost: 8, trailing: 1000, changing: true}, func(g *group) {
 		first := g.settle()

@@ -74,6 +74,9 @@ func (t table) Restore(from io.ReadCloser) error {
 		t.installs.Add(1)
 		d.meta, d.table = t.arrived.meta, s
 	})
+	if chance(t.weather().crash) {
+		t.end("it is killed with a new table and its old log")
+	}
 	t.comeTo(s)
 	return nil
 }

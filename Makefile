@@ -98,7 +98,7 @@ powercut: build ## all power is cut, on disks that forget what was not synced: i
 chaos: ## MINUTES=5 of nodes killed, paused and cut off, disks full and clocks set under load; what clients saw is checked (SEED=… repeats, Linux)
 	go -C testdata/chaos run . -source $(CURDIR) -minutes $(or $(MINUTES),5) $(if $(SEED),-seed $(SEED)) $(if $(OUT),-out $(abspath $(OUT)))
 
-simulation: ## RUNS=10000 groups of raft and its transport in virtual time, then whole members, operators and recoveries for MINUTES=5 each: requests are lost, late and repeated
+simulation: ## three times RUNS=10000 groups of raft and its transport in virtual time, then whole members, operators and recoveries for MINUTES=5 each: requests are lost, late and repeated
 	PARLOR_SIMULATION=$(or $(RUNS),10000) go test ./node/transport/simulation -count=1 -timeout 0 -v
 	PARLOR_STORM=$(or $(MINUTES),5)m go test ./node -run 'WeatherAStorm$$' -count=1 -timeout 0 -v
 

@@ -29,9 +29,10 @@ type storm struct {
 	percent atomic.Int64 // of requests that something befalls
 	alone   atomic.Value // the raft.ServerID of who is cut off
 	running []atomic.Pointer[Node]
-	ended   sync.Map     // the folders of members that want to be started again
-	moves   atomic.Bool  // a member may yet come back at another address in this round
-	era     atomic.Int64 // odd while a restore may take the state back
+	ended   sync.Map                   // the folders of members that want to be started again
+	moves   atomic.Bool                // a member may yet come back at another address in this round
+	era     atomic.Int64               // odd while a restore may take the state back
+	past    [64]atomic.Pointer[func()] // each sends an earlier request again
 }
 
 // gust is how long something is held up at most: longer than an election takes.
@@ -45,15 +46,21 @@ type stormWire struct {
 	storm *storm
 }
 
-// carry sends a request, or fails and sends it all the same, now or later.
+// carry sends a request, or fails and sends it all the same, now or later. It may come once more, after many others.
 func carry[R any](s *storm, from raft.RPCHeader, to raft.ServerID, resp *R, send func(*R) error) error {
 	if alone := s.alone.Load(); alone == to || alone == raft.ServerID(from.ID) {
 		return errCut
 	}
+	late := func() { _ = send(new(R)) }
+	if rand.Int64N(100) < s.percent.Load() {
+		if earlier := s.past[rand.N(len(s.past))].Swap(&late); earlier != nil {
+			go (*earlier)()
+		}
+	}
 	if rand.Int64N(100) >= s.percent.Load() {
 		return send(resp)
 	}
-	time.AfterFunc(gust>>rand.N(10), func() { _ = send(new(R)) })
+	time.AfterFunc(gust>>rand.N(10), late)
 	return errCut
 }
 

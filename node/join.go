@@ -275,12 +275,6 @@ func (t token) pinned(cs tls.ConnectionState) error {
 // serveJoin answers one new member. Anybody can connect here: little is read,
 // and nothing is done before the token is known to be good.
 func (n *Node) serveJoin(conn *tls.Conn) {
-	select {
-	case n.joins <- struct{}{}:
-		defer func() { <-n.joins }()
-	default:
-		return
-	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
 	_ = conn.SetDeadline(time.Now().Add(joinTimeout))
@@ -288,6 +282,13 @@ func (n *Node) serveJoin(conn *tls.Conn) {
 	if err != nil || f.Kind != link.Call {
 		return
 	}
+	select {
+	case n.joins <- struct{}{}:
+		defer func() { <-n.joins }()
+	default:
+		return
+	}
+	n.port.Heard(conn)
 	kind, body := link.Answer, []byte(nil)
 	answer, err := n.answerJoin(ctx, f.Body)
 	if err == nil {

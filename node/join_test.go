@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/link"
 )
 
 // A new member that the others cannot reach would be in the group for good, and
@@ -83,4 +85,16 @@ func TestANewMemberFindsALeaderWhoCameAfterItHadJoined(t *testing.T) {
 	g.wait("the second member to lead", second.IsLeader)
 	g.members = append(g.members, g.start(dir))
 	g.waitVoters(3)
+}
+
+func TestStrangersWhoSayNothingKeepNobodyFromJoining(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, nil)
+	for range 10 * joinsAtOnce {
+		conn, err := tls.Dial("tcp", g.members[0].Cluster(), &tls.Config{NextProtos: []string{link.ProtoJoin}, InsecureSkipVerify: true})
+		must(t, err)
+		defer conn.Close()
+	}
+	_, err := Join(t.Context(), g.options(filepath.Join(t.TempDir(), "new")), g.members[0].Cluster(), g.token)
+	must(t, err)
 }

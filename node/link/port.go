@@ -168,8 +168,17 @@ func (p *Port) came(c net.Conn) {
 func (p *Port) mark(c net.Conn, secure *tls.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.conns[c] = secure
-	p.came(c)
+	if p.conns[c] = secure; secure.ConnectionState().NegotiatedProtocol != ProtoJoin {
+		p.came(c)
+	}
+}
+
+// Heard is told when somebody who wants to join has said so. Anybody can come that far: until
+// then his connection counts as one before its handshake, and may have to make room.
+func (p *Port) Heard(c *tls.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.came(c.NetConn())
 }
 
 func (p *Port) drop(c net.Conn) {

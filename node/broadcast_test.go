@@ -94,7 +94,7 @@ func TestANewLeaderResumesBeforeItTicks(t *testing.T) {
 				return count("ticked")(c, args)
 			}})
 		o.Table = command.NewTable(list)
-		o.Resume, o.Tick = command.New("RESUME"), command.New("TICK")
+		o.Resume, o.Tick = command.New("RESUME"), always("TICK")
 		o.Timing.Tick = 5 * time.Millisecond
 	})
 	g.wait("a tick", func() bool { return get(t, g.members[0], "ticked") != "" })

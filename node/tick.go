@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -16,23 +15,30 @@ import (
 // machine away from others: so there are only some in a second. And clients must not
 // write faster than what they write is taken away again, or the table grows without end: so
 // the keys and fields that are given a time pay for further ones.
+//
+// Nobody else writes during a tick. What it takes to remove a key differs a thousandfold: its value is read,
+// which may have megabytes, and come from the disk. So the leader gives each tick a limit by how long the one before took.
 
 const (
-	// freeTicks is how many ticks one look at what is due may lead to if nobody writes.
+	// freeTicks is how many whole ticks one look at what is due may come to if nobody writes.
 	freeTicks = 50
 	// ticksTogether is how many are proposed in one step at most.
 	ticksTogether = 128
+	// tickTime is how long a tick is to take.
+	tickTime = 10 * time.Millisecond
+	// A look begins with one of firstParts of a whole tick at most, and goes down to one of leastParts.
+	firstParts, leastParts = 10, 100
 )
 
 // tick proposes the passing of time, while something waits for it.
 func (n *Node) tick(ctx context.Context) {
-	if len(n.opt.Tick) == 0 || !n.resume(ctx) {
+	if n.opt.Tick == nil || !n.resume(ctx) {
 		return
 	}
 	every := time.NewTicker(n.opt.Timing.Tick)
 	defer every.Stop()
-	for paid := n.newTickPay(); ; {
-		n.tickWhileDue(ctx, paid)
+	for pace := n.newTickPace(); ; {
+		n.tickWhileDue(ctx, pace)
 		select {
 		case <-every.C:
 		case <-ctx.Done():
@@ -44,42 +50,67 @@ func (n *Node) tick(ctx context.Context) {
 // tickWhileDue is one look at what is due. A tick stands in line with all that clients have
 // sent, which may be more than it takes away: so it goes together with as many more as
 // were paid for while the one before waited.
-func (n *Node) tickWhileDue(ctx context.Context, paid *tickPay) {
-	for left, some := freeTicks+paid.take(), 1; left > 0 && n.due(); {
-		if !n.proposeTicks(ctx, some) || n.opt.Due == nil {
-			return // nothing is left, or nobody knows
+func (n *Node) tickWhileDue(ctx context.Context, p *tickPace) {
+	for left, more := freeTicks*p.whole+p.paid(), int64(0); left > 0 && n.due(); {
+		asked := min(p.portion+more, left, ticksTogether*p.whole)
+		done, took := n.proposeTicks(ctx, asked, p.whole)
+		if done == 0 || n.opt.Due == nil {
+			break // nothing is left, or nobody knows
 		}
-		more := paid.take()
-		left += more - some
-		some = min(1+more, left, ticksTogether)
+		if p.learn(asked, took); done < asked { // where something comes due all the time, the look is to end all the same
+			p.beWary()
+			asked = max(asked, p.whole)
+		}
+		more = p.paid()
+		left += more - asked
 	}
+	p.beWary()
 }
 
-// tickPay turns keys and fields that were given a time into ticks, which can remove half as many
-// again: what has come together is to get less.
-type tickPay struct {
+// tickPace is how much a leader's ticks may do.
+type tickPace struct {
 	n       *Node
+	whole   int64 // the highest limit of a tick
+	portion int64 // that of the next one, besides what is paid for
 	counted int64 // of raftfsm.FSM.Timed
 }
 
-func (n *Node) newTickPay() *tickPay { return &tickPay{n, n.fsm.Timed()} }
-
-// take gives the ticks that were paid for since it was called last.
-func (p *tickPay) take() int {
-	price := p.n.opt.TickSweeps * 2 / 3
-	if price <= 0 {
-		return 0
-	}
-	ticks := (p.n.fsm.Timed() - p.counted) / price
-	p.counted += ticks * price
-	return int(ticks)
+func (n *Node) newTickPace() *tickPace {
+	whole := max(n.opt.TickSweeps, 1)
+	p := &tickPace{n: n, whole: whole, portion: whole, counted: n.fsm.Timed()}
+	p.beWary()
+	return p
 }
 
-// proposeTicks proposes so many ticks, and says whether the last of them did something.
-func (n *Node) proposeTicks(ctx context.Context, count int) bool {
-	ticks := slices.Repeat([]command.Request{{Commands: []command.Args{n.opt.Tick}}}, count)
-	r := n.Propose(ctx, ticks)[count-1]
-	return r.Err == nil && len(r.Replies) == 1 && r.Replies[0].Int > 0
+// paid gives the removals that were paid for since it was called last: half as many again as keys
+// and fields were given a time. What has come together is to get less.
+func (p *tickPace) paid() int64 {
+	pairs := (p.n.fsm.Timed() - p.counted) / 2
+	p.counted += 2 * pairs
+	return 3 * pairs
+}
+
+// learn is told how long ticks took whose limits came to so much.
+func (p *tickPace) learn(limits int64, took time.Duration) {
+	fits := limits * int64(tickTime) / int64(max(took, 1))
+	p.portion = max(min(fits, 2*p.portion, p.whole), p.whole/leastParts, 1)
+}
+
+// beWary is for when the keys that come due next may be quite other ones.
+func (p *tickPace) beWary() { p.portion = min(p.portion, max(p.whole/firstParts, 1)) }
+
+// proposeTicks proposes ticks of at most whole, whose limits come to so much. It tells how much they did, and in what time.
+func (n *Node) proposeTicks(ctx context.Context, limits, whole int64) (done int64, took time.Duration) {
+	var ticks []command.Request
+	for ; limits > 0; limits -= whole {
+		ticks = append(ticks, command.Request{Commands: []command.Args{n.opt.Tick(min(limits, whole))}})
+	}
+	for _, r := range n.Propose(ctx, ticks) {
+		if r.Err == nil && len(r.Replies) == 1 {
+			done, took = done+r.Replies[0].Int, took+r.Took
+		}
+	}
+	return done, took
 }
 
 // resume proposes Options.Resume until it is done or the leadership lost.

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -12,11 +14,16 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
+// always is an Options.Tick that has no limit.
+func always(args ...string) func(int64) command.Args {
+	return func(int64) command.Args { return command.New(args...) }
+}
+
 // What one tick leaves is not left to the next look, which may be far away.
 func TestTicksFollowEachOtherWhileMuchIsDue(t *testing.T) {
 	t.Parallel()
 	g := form(t, 1, func(o *Options) {
-		o.Tick = command.New("INCR", "ticks")
+		o.Tick = always("INCR", "ticks")
 		o.Timing.Tick = time.Hour
 		o.Due = func(tx *keyspace.Tx) bool {
 			v, _, _ := tx.Get([]byte("ticks"))
@@ -28,7 +35,7 @@ func TestTicksFollowEachOtherWhileMuchIsDue(t *testing.T) {
 
 func TestTheClockTicksWhileSomethingIsDue(t *testing.T) {
 	t.Parallel()
-	g := form(t, 3, func(o *Options) { o.Tick = command.New("INCR", "ticks") })
+	g := form(t, 3, func(o *Options) { o.Tick = always("INCR", "ticks") })
 	g.wait("two ticks", func() bool {
 		n, _ := strconv.Atoi(get(t, g.members[0], "ticks"))
 		return n >= 2
@@ -44,6 +51,9 @@ type sweeper struct {
 	looking atomic.Bool
 	made    atomic.Int64
 	swept   atomic.Int64
+	whole   int64         // in the place of sweepsFew
+	each    time.Duration // that the removal of a key takes
+	limits  []int         // of the ticks so far
 	// before is carried out before the first tick of each entry, as what clients had sent.
 	before func(c *command.Call) error
 }
@@ -66,11 +76,14 @@ func newSweeper(t *testing.T, s *sweeper) *sweeper {
 		n, _ := strconv.Atoi(string(args[1]))
 		return command.OK, s.makeBrief(c, n)
 	}
-	tick := func(c *command.Call, _ [][]byte) (_ command.Reply, err error) {
+	tick := func(c *command.Call, args [][]byte) (_ command.Reply, err error) {
 		if s.before != nil && c.Index != entry {
 			entry, err = c.Index, s.before(c)
 		}
-		n := int64(c.Sweep(sweepsFew))
+		limit, _ := strconv.Atoi(string(args[1]))
+		n := int64(c.Sweep(limit))
+		time.Sleep(time.Duration(n) * s.each)
+		s.limits = append(s.limits, limit)
 		s.swept.Add(n)
 		return command.Int(n), err
 	}
@@ -78,12 +91,13 @@ func newSweeper(t *testing.T, s *sweeper) *sweeper {
 	g := form(t, 1, func(o *Options) {
 		looked := new(atomic.Bool)
 		last = looked
-		specs := []command.Spec{{Name: "BRIEF", Arity: 2, Flags: command.Write, Run: brief}, {Name: "TICK", Arity: 1, Flags: command.Write, Run: tick}}
+		specs := []command.Spec{{Name: "BRIEF", Arity: 2, Flags: command.Write, Run: brief}, {Name: "TICK", Arity: 2, Flags: command.Write, Run: tick}}
 		for _, spec := range table().All() {
 			specs = append(specs, *spec)
 		}
 		o.Table = command.NewTable(specs)
-		o.Tick, o.TickSweeps, o.Timing.Tick = command.New("TICK"), sweepsFew, time.Hour
+		o.Tick = func(limit int64) command.Args { return command.New("TICK", fmt.Sprint(limit)) }
+		o.TickSweeps, o.Timing.Tick = cmp.Or(s.whole, sweepsFew), time.Hour
 		o.Due = func(*keyspace.Tx) bool {
 			defer looked.Store(true)
 			return s.looking.Load()
@@ -103,10 +117,10 @@ func (s *sweeper) expire(t *testing.T, n int) {
 }
 
 // lookOnce is what the leader does each second.
-func (s *sweeper) lookOnce(t *testing.T, paid *tickPay) {
+func (s *sweeper) lookOnce(t *testing.T, pace *tickPace) {
 	s.looking.Store(true)
 	defer s.looking.Store(false)
-	s.tickWhileDue(t.Context(), paid)
+	s.tickWhileDue(t.Context(), pace)
 }
 
 // Keys that were written long ago and expire together go a part at a time. Those of clients who write
@@ -116,12 +130,12 @@ func TestWritersPayForTicks(t *testing.T) {
 	const quiet = freeTicks * sweepsFew
 	s := newSweeper(t, new(sweeper))
 	s.expire(t, 3*quiet)
-	paid := s.newTickPay()
-	if s.lookOnce(t, paid); s.left() != 2*quiet {
+	pace := s.newTickPace()
+	if s.lookOnce(t, pace); s.left() != 2*quiet {
 		t.Errorf("%d keys are left after a quiet second, want %d", s.left(), 2*quiet)
 	}
 	s.expire(t, 4*quiet)
-	if s.lookOnce(t, paid); s.left() != 0 {
+	if s.lookOnce(t, pace); s.left() != 0 {
 		t.Errorf("%d keys are left after a busy second", s.left())
 	}
 }
@@ -138,9 +152,19 @@ func TestTicksKeepUpWithWhatStandsBeforeThem(t *testing.T) {
 		return s.makeBrief(c, inLine)
 	}
 	newSweeper(t, s).expire(t, first)
-	s.lookOnce(t, s.newTickPay())
+	s.lookOnce(t, s.newTickPace())
 	if most > first+inLine {
 		t.Errorf("%d keys waited to be removed at first, and %d later", first, most)
+	}
+}
+
+// As if the keys had megabytes. A slow machine only makes the ticks smaller.
+func TestTicksAreSmallWhereKeysTakeLongToRemove(t *testing.T) {
+	t.Parallel()
+	s := newSweeper(t, &sweeper{whole: 300, each: tickTime / 5})
+	s.expire(t, 100)
+	if s.lookOnce(t, s.newTickPace()); s.left() > 0 || s.limits[0] != 30 || slices.Max(s.limits[1:len(s.limits)-1]) > 5 { // the last one finds nothing
+		t.Errorf("%d keys are left after ticks of %v", s.left(), s.limits)
 	}
 }
 
@@ -151,7 +175,7 @@ func TestALeaderWhoCannotResumePauses(t *testing.T) {
 	m := g.members[0]
 	must(t, m.Close(t.Context()))
 	g.tune = func(o *Options) {
-		o.Tick, o.Resume, o.Timing.Housekeep = command.New("NOW"), command.New("NOW"), time.Hour
+		o.Tick, o.Resume, o.Timing.Housekeep = always("NOW"), command.New("NOW"), time.Hour
 	}
 	m = g.open(m.opt.Dir, "")
 	m.unlinked.Store(fault.New(fault.Damaged, "a file is gone"))

@@ -20,6 +20,7 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/resp"
+	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/web"
 )
@@ -138,7 +139,7 @@ func (s *server) open(ctx context.Context) error {
 	opts.Admin = s.adminHandlers()
 	opts.Reading = s.reading(ctx)
 	opts.Resume = core.SystemResume{}.Args()
-	opts.Tick = core.SystemTick{Limit: tickLimit}.Args()
+	opts.Tick = func(limit int64) command.Args { return core.SystemTick{Limit: int(limit)}.Args() }
 	opts.TickSweeps = tickLimit
 	opts.Due = s.due
 	opts.Drained = s.drained
@@ -178,7 +179,7 @@ func (s *server) due(tx *keyspace.Tx) bool {
 }
 
 // tickLimit bounds what one tick does, so that it holds nobody up; what is
-// left is done by the next one.
+// left is done by the next one. The first one of a second has up to a tenth of it: what core purges in that time.
 const tickLimit = 1000
 
 // run starts the parts, waits for the end, and stops them.

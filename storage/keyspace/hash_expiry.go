@@ -254,7 +254,8 @@ func (t *Tx) sweepFields(o *object, limit int) (done int) {
 			gone = append(gone, bytes.Clone(field))
 			return true
 		})
-		for _, f := range gone {
+		rows := func(f []byte) [][]byte { return [][]byte{timeOfRow(nil, o.id, f), elementRow(nil, rowHash, o.id, f)} }
+		for f := range t.loading(gone, rows) {
 			t.setTime(o, f, 0)
 			t.dropElement(o, rowHash, f)
 		}

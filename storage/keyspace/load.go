@@ -1,6 +1,10 @@
 package keyspace
 
-import "github.com/parlorchat/parlor/storage"
+import (
+	"iter"
+
+	"github.com/parlorchat/parlor/storage"
+)
 
 // Wanted is a key that a command will ask for soon, with the fields or members that it names.
 type Wanted struct {
@@ -43,6 +47,28 @@ func (t *Tx) Load(wanted []Wanted) {
 	}
 	if len(rows) > 0 {
 		table.Load(rows)
+	}
+}
+
+// loadedTogether is for the rows of how many names loading waits at a time.
+const loadedTogether = 64
+
+// loading gives names one after the other, to a command that finds for itself what it is to read. If the table is
+// cold, their rows are read from the disk together.
+func (t *Tx) loading(names [][]byte, rowsOf func(name []byte) [][]byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for i, name := range names {
+			if i%loadedTogether == 0 && t.Cold() {
+				var rows [][]byte
+				for _, name := range names[i:min(len(names), i+loadedTogether)] {
+					rows = append(rows, rowsOf(name)...)
+				}
+				t.rows.(storage.Loader).Load(rows)
+			}
+			if !yield(name) {
+				return
+			}
+		}
 	}
 }
 

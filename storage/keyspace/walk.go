@@ -62,7 +62,8 @@ func (t *Tx) Sweep(limit int) (done int) {
 			if t.rows.Room(slot).Keys == 0 {
 				continue
 			}
-			for _, key := range t.dueKeys(first, slot, limit-done) {
+			rows := func(key []byte) [][]byte { return [][]byte{append(t.roomPrefix(nil, rowMeta, slot), key...)} }
+			for key := range t.loading(t.dueKeys(first, slot, limit-done), rows) {
 				o := t.loadIn(slot, key)
 				switch {
 				case first == rowExpiry || t.expired(o):

@@ -179,7 +179,7 @@ func (s *server) due(tx *keyspace.Tx) bool {
 }
 
 // tickLimit bounds what one tick does, so that it holds nobody up; what is
-// left is done by the next one. The first one of a second has up to a tenth of it: what core purges in that time.
+// left is done by the next one. The first one of a second, which alone purges, has up to a tenth of it.
 const tickLimit = 1000
 
 // run starts the parts, waits for the end, and stops them.

@@ -57,6 +57,9 @@ func TestTablesThatHavePartedBecomeOneAgain(t *testing.T) {
 func TestTheOthersGoOnWhenAPromotionAndAnElectionAreInterrupted(t *testing.T) {
 	run(t, shape{size: 4, appendMost: 8, trailing: 1000, changing: true}, func(g *group) {
 		first := g.settle()
+		if first == nil {
+			return
+		}
 		others := slices.DeleteFunc(g.processes(), func(p *process) bool { return p == first })
 		second, third, learner := others[0].id, others[1].id, others[2].id
 		first.turnVote(learner)
@@ -76,15 +79,18 @@ func TestTheOthersGoOnWhenAPromotionAndAnElectionAreInterrupted(t *testing.T) {
 // moment is enough for an election, or for some entries.
 const moment = 200 * time.Millisecond
 
-// settle waits until there is a leader, and all have his log.
+// settle waits until there is a leader, and all have his log; nil, if that is in vain.
 func (g *group) settle() *process {
-	for g.part(); ; time.Sleep(moment) {
+	g.part()
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(moment) {
 		leader := g.leader()
 		if leader != nil && len(g.processes()) == g.size &&
 			!slices.ContainsFunc(g.processes(), func(p *process) bool { return p.raft.CommitIndex() != leader.raft.LastIndex() }) {
 			return leader
 		}
 	}
+	g.history.violate("no progress: not all follow a leader")
+	return nil
 }
 
 // narrow lets some members have no more entries, and some a few. Votes and heartbeats get through.

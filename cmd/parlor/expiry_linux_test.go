@@ -18,7 +18,7 @@ import (
 func TestExpiryFigures(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("PARLOR_EXPIRY"))
 	if err != nil {
-		t.Skip("make expiry")
+		t.Skip("writes gigabytes and takes minutes: make expiry")
 	}
 	t.Setenv("GOMEMLIMIT", "768MiB") // what a node sets for itself where it has 1 GB
 	for _, c := range []struct{ keys, bytes, pipeline int }{{400_000, 2000, 500}, {1000, 3_000_000, 1}} {
@@ -40,7 +40,7 @@ func TestExpiryFigures(t *testing.T) {
 			if g.settle(t); time.Now().After(due) {
 				t.Fatal("filling has taken too long: give it more SECONDS")
 			}
-			time.Sleep(time.Until(due))
+			time.Sleep(time.Until(due)) // the time itself is what the keys wait for
 			awaitExpiry(t, m, c.keys)
 		})
 	}

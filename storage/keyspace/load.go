@@ -54,14 +54,14 @@ func (t *Tx) Load(wanted []Wanted) {
 const loadedTogether = 64
 
 // loading gives names one after the other, to a command that finds for itself what it is to read. If the table is
-// cold, their rows are read from the disk together.
-func (t *Tx) loading(names [][]byte, rowsOf func(name []byte) [][]byte) iter.Seq[[]byte] {
+// cold, the rows that each needs are read from the disk together.
+func (t *Tx) loading(names [][]byte, needs func(name []byte) [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for i, name := range names {
 			if i%loadedTogether == 0 && t.Cold() {
 				var rows [][]byte
 				for _, name := range names[i:min(len(names), i+loadedTogether)] {
-					rows = append(rows, rowsOf(name)...)
+					rows = append(rows, needs(name)...)
 				}
 				t.rows.(storage.Loader).Load(rows)
 			}

@@ -342,6 +342,20 @@ func TestAWatchDuringAnElectionHoldsForAClientWhoIgnoresItsError(t *testing.T) {
 	}
 }
 
+func TestAWatchThatHasGivenUpOnALongWriteDoesNotWaitForIt(t *testing.T) {
+	store := newFakeStore()
+	store.readErr = command.ErrUnconfirmed
+	c := dial(t, startServer(t, Config{HeldUp: func() string { return "it is at GRIND" }}, store).Addr())
+	if got := c.do("WATCH", "balance"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Fatalf("WATCH answers %s", got)
+	}
+	c.do("MULTI")
+	c.do("SET", "balance", "own")
+	if got := c.do("EXEC"); strings.Contains(got, "OK") {
+		t.Errorf("the key could not be looked at, and EXEC answers %s", got)
+	}
+}
+
 // A client learns whether its write may have happened.
 func TestErrorsOfTheGroup(t *testing.T) {
 	for _, tc := range []struct {

@@ -144,6 +144,10 @@ func (s *session) watch(args [][]byte) (command.Reply, error) {
 		return command.Reply{}, errWatchInside
 	}
 	unconfirmed := s.catchUp()
+	if unconfirmed != nil && s.server.config.HeldUp() != "" { // a look at them would wait as well
+		s.tx.stale = true
+		return command.Reply{}, storeError(unconfirmed, command.ErrUnconfirmed)
+	}
 	look := s.server.store.View
 	if len(args) > viewReads {
 		look = s.server.store.Walk

@@ -243,7 +243,7 @@ func (m *machine) reconcile(recovering bool) error {
 	switch err := raftfsm.Reconcile(m.db, logs); {
 	case err == nil, recovering && errors.Is(err, raftfsm.ErrUncompared) && !mayPass(err):
 		return nil
-	case errors.Is(err, raftfsm.ErrTableOld):
+	case errors.Is(err, raftfsm.ErrTableOld) && !mayPass(err):
 		return fault.New(fault.Damaged, err.Error()+". The file of the table is gone, or an older one is in its place; what this member has promised is in its log. "+reseedHelps)
 	default:
 		return fmt.Errorf("bringing log and table in line: %w", err)

@@ -89,12 +89,12 @@ func Superseded(logs raft.LogStore, first, last uint64, at storage.Meta) (bool, 
 	}
 	var l raft.Log
 	switch err := logs.GetLog(max(first, at.Index), &l); {
-	case err != nil:
-		return false, fmt.Errorf("%w: %w", ErrUncompared, err)
-	case l.Term < at.Term || l.Term > at.Term && l.Index == at.Index:
+	case err == nil && (l.Term < at.Term || l.Term > at.Term && l.Index == at.Index):
 		return true, nil
 	case first > at.Index+1:
-		return false, fmt.Errorf("%w: the log begins at entry %d, the table ends at %d", ErrTableOld, first, at.Index)
+		return false, errors.Join(fmt.Errorf("%w: the log begins at entry %d, the table ends at %d", ErrTableOld, first, at.Index), err)
+	case err != nil:
+		return false, fmt.Errorf("%w: %w", ErrUncompared, err)
 	}
 	return false, nil
 }

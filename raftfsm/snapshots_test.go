@@ -513,6 +513,16 @@ func TestReconcile(t *testing.T) {
 	}
 }
 
+func TestAHoleIsNamedThoughTheEntryBehindItCannotBeRead(t *testing.T) {
+	t.Parallel()
+	unreadable := raft.NewInmemStore()
+	for first, want := range map[uint64]error{11: ErrUncompared, 12: ErrTableOld} {
+		if removed, err := Superseded(unreadable, first, 15, storage.Meta{Index: 10, Term: 1}); removed || !errors.Is(err, want) {
+			t.Errorf("a log from %d: removed %v, error %v", first, removed, err)
+		}
+	}
+}
+
 // Somebody takes files away, or puts older ones in their place. What the member knows
 // of its log by the other files is missed, and nothing that may be missing after a crash.
 func TestALogThatDoesNotReachAsFarAsItDidIsMissed(t *testing.T) {

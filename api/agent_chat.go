@@ -71,32 +71,38 @@ func (s *Server) listChats(_ context.Context, c *call, in *chatsInput) (*reply[c
 
 // siteChat reads a chat of the agent's site. Agents see all chats of their
 // site; chats of other sites do not exist for them.
-func (s *Server) siteChat(ctx context.Context, c *call, id string) (chat Chat, err error) {
+func (s *Server) siteChat(ctx context.Context, c *call, id string) (Chat, error) {
+	return s.chatIf(ctx, c, id, func(*Chat) bool { return true })
+}
+
+// ownChat reads a chat that the agent may act in.
+func (s *Server) ownChat(ctx context.Context, c *call, id string) (Chat, error) {
+	return s.chatIf(ctx, c, id, c.owns)
+}
+
+// owns holds for an agent's own chats, and for all if he is an admin.
+func (c *call) owns(chat *Chat) bool {
+	return chat.Agent == c.agent.ID || c.agent.Role == core.RoleAdmin
+}
+
+// chatIf reads a chat of the agent's site, if he is allowed to. He may have heard at another node that he is.
+func (s *Server) chatIf(ctx context.Context, c *call, id string, allowed func(*Chat) bool) (chat Chat, err error) {
+	known := false
 	found, err := s.look(ctx, func(tx *keyspace.Tx) (bool, error) {
 		got, ok, err := core.GetChat(tx, id)
-		if err != nil || !ok || got.Site != c.agent.Site {
+		if known = ok && got.Site == c.agent.Site; err != nil || !known {
 			return false, err
 		}
 		chat, err = withName(tx, got)
-		return true, err
+		return allowed(&chat), err
 	})
-	if err == nil && !found {
-		err = problem(codeNotFound, "there is no such chat")
-	}
-	return chat, err
-}
-
-// ownChat reads a chat that the agent may act in: his own, or any if he is an
-// admin.
-func (s *Server) ownChat(ctx context.Context, c *call, id string) (Chat, error) {
-	chat, err := s.siteChat(ctx, c, id)
-	if err != nil {
-		return Chat{}, err
-	}
-	if chat.Agent != c.agent.ID && c.agent.Role != core.RoleAdmin {
+	switch {
+	case err != nil || found:
+		return chat, err
+	case known:
 		return Chat{}, problem(codeForbidden, "this chat belongs to another agent")
 	}
-	return chat, nil
+	return Chat{}, problem(codeNotFound, "there is no such chat")
 }
 
 func (s *Server) getChat(ctx context.Context, c *call, in *PathID) (*reply[Chat], error) {
@@ -131,14 +137,7 @@ func (s *Server) chatMessages(ctx context.Context, c *call, in *messagesInput) (
 // readableChat reads a chat whose messages the agent may read: one of his
 // own, or one that waits for somebody; an admin reads all.
 func (s *Server) readableChat(ctx context.Context, c *call, id string) (Chat, error) {
-	chat, err := s.siteChat(ctx, c, id)
-	if err != nil {
-		return Chat{}, err
-	}
-	if chat.Status == core.ChatWaiting {
-		return chat, nil
-	}
-	return s.ownChat(ctx, c, id)
+	return s.chatIf(ctx, c, id, func(chat *Chat) bool { return chat.Status == core.ChatWaiting || c.owns(chat) })
 }
 
 // sendAgentMessage answers POST /v1/chats/{id}/messages.

@@ -3,19 +3,17 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/valyala/fasthttp"
 
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // access is who may make a call.
@@ -46,6 +44,14 @@ type call struct {
 	index uint64 // highest log index at which the call changed something
 }
 
+// site is that of the agent or the visitor who calls.
+func (c *call) site() string {
+	if c.agent != nil {
+		return c.agent.Site
+	}
+	return c.visitor.Site
+}
+
 // headerIndex carries the log index of a change to the client, who may show
 // it to another node to see his own change there.
 const headerIndex = "X-Parlor-Index"
@@ -59,7 +65,7 @@ const (
 
 // admit runs fn for a request that passes the gate and whose body comes. If either fails it answers by itself.
 func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) error) {
-	c, err := s.gate(ctx, e.who)
+	c, err := s.gate(ctx, e)
 	if err == nil {
 		err = s.withBody(ctx, e, c, fn)
 	}
@@ -73,7 +79,7 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) e
 
 // gate lets a request in: it finds out who calls, holds him to his rate and
 // waits until this node has seen what he has seen.
-func (s *Server) gate(ctx *fasthttp.RequestCtx, who access) (*call, error) {
+func (s *Server) gate(ctx *fasthttp.RequestCtx, e *endpoint) (*call, error) {
 	c := &call{
 		id:             requestID(ctx),
 		addr:           clientAddr(ctx, s.cfg.TrustedProxies),
@@ -87,37 +93,27 @@ func (s *Server) gate(ctx *fasthttp.RequestCtx, who access) (*call, error) {
 	if err := s.waitForIndex(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.authenticate(ctx, c, who); err != nil {
+	if err := s.authenticate(ctx, c, e.who); err != nil {
 		// Trying tokens costs as much as calling without one.
 		if limited := s.limits.address.check(c.origin(), s.now()); limited != nil {
 			return nil, limited
 		}
 		return nil, err
 	}
-	if err := s.limit(c); err != nil || c.agent == nil || ctx.IsGet() || !s.mayBeFarBehind() {
-		return c, err
-	}
-	// What he asks for would be carried out when the node has caught up, and knows that his session has long ended.
-	if err := s.catchUpToWrite(s.base); err != nil {
+	if err := s.limit(c); err != nil {
 		return nil, err
 	}
-	return c, s.authenticate(ctx, c, who)
-}
-
-// mayBeFarBehind says whether this node has only just started, or is stale.
-func (s *Server) mayBeFarBehind() bool {
-	return s.cfg.Ready != nil && s.cfg.Ready() != nil || s.cfg.Stale != nil && s.cfg.Stale()
-}
-
-// catchUpToWrite waits for this node to be current, for as long as a write would.
-func (s *Server) catchUpToWrite(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, proposeWait)
-	defer cancel()
-	err := s.node.ReadIndex(ctx)
-	if errors.Is(err, command.ErrUnconfirmed) { // said of a read
-		return command.ErrNoLeader
+	// What an agent asks for would be carried out when the node has caught up, and knows that his session has long ended.
+	if e.current || c.agent != nil && !ctx.IsGet() && s.mayBeFarBehind() {
+		if err := s.catchUpToWrite(s.base); err != nil {
+			return nil, err
+		}
+		return c, s.authenticate(ctx, c, e.who)
 	}
-	return err
+	if e.loads {
+		return c, s.waitForPosition(ctx, c)
+	}
+	return c, nil
 }
 
 // limit holds the caller to his rate.
@@ -129,28 +125,6 @@ func (s *Server) limit(c *call) error {
 		return s.limits.visitor.check(c.visitor.Visitor, s.now())
 	}
 	return s.limits.address.check(c.origin(), s.now())
-}
-
-// waitForIndex waits until this node has applied what the client has seen on
-// another one.
-func (s *Server) waitForIndex(ctx *fasthttp.RequestCtx) error {
-	header := ctx.Request.Header.Peek(headerIndex)
-	if len(header) == 0 {
-		return nil
-	}
-	index, err := strconv.ParseUint(string(header), 10, 64)
-	if err != nil {
-		return invalid("header."+headerIndex, "must be the number that an answer carried")
-	}
-	if index <= s.node.Applied() {
-		return nil
-	}
-	wait, cancel := context.WithTimeout(s.base, catchUpWait)
-	defer cancel()
-	if err := s.node.WaitApplied(wait, index); err != nil {
-		return retryable(codeUnavailable, "this node has not yet seen what you have seen on another one; use that one", time.Second)
-	}
-	return nil
 }
 
 // propose carries commands out as one unit and gives their replies: an agent's only if his session is good in that step.
@@ -206,37 +180,6 @@ func do[B doer](ctx context.Context, s *Server, c *call, b B) error {
 	return b.Result(replies[0])
 }
 
-// look reads something that the caller says is there. If this node does not
-// have it, the node may lag behind: it catches up once and looks again. So
-// that asking for what is nowhere does not keep the group busy, there is a
-// limit to that.
-func (s *Server) look(ctx context.Context, read func(tx *keyspace.Tx) (found bool, err error)) (bool, error) {
-	found, err := s.read(read)
-	if err != nil || found {
-		return found, err
-	}
-	if _, ok := s.catchUps.allow("", s.now()); !ok {
-		return false, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
-	defer cancel()
-	if err := s.node.ReadIndex(ctx); err != nil {
-		if errors.Is(err, command.ErrNoLeader) {
-			err = retryable(codeNoLeader, "no leader, or this node is behind: it cannot find out now whether this exists; try again", time.Second)
-		}
-		return false, err
-	}
-	return s.read(read)
-}
-
-func (s *Server) read(read func(tx *keyspace.Tx) (found bool, err error)) (found bool, err error) {
-	err = s.node.View(func(tx *keyspace.Tx) (err error) {
-		found, err = read(tx)
-		return err
-	})
-	return found, err
-}
-
 // endpoint describes one call: where it is, who may make it, and what the
 // OpenAPI document says of it.
 type endpoint struct {
@@ -247,6 +190,8 @@ type endpoint struct {
 	who          access
 	status       int   // of success; 0: 200, or 204 without a body
 	maxBody      int64 // bytes; 0: 64 KiB
+	current      bool  // what it writes, or whether, depends on what it reads: the node catches up first
+	loads        bool  // it answers state that events go on from, and may be shown a position; register sets it
 }
 
 // defaultBody is the largest body of an ordinary call, in bytes.
@@ -277,6 +222,9 @@ type callKey struct{}
 // and encodes. What fn returns as an error becomes a problem.
 func register[I, O any](s *Server, e endpoint, fn func(ctx context.Context, c *call, in *I) (*O, error)) {
 	op := e.operation()
+	if e.loads = e.method == http.MethodGet && e.who != forAll; e.loads {
+		op.Parameters = placeParams("seq of the last event that the client has: the answer is no older")
+	}
 	op.Middlewares = huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
 		x := exchangeOf(ctx)
 		s.admit(x.ctx, &e, func(c *call) error {

@@ -14,7 +14,7 @@ import (
 )
 
 // siteConfigs holds the compiled config objects of the sites, each as of one
-// config_rev.
+// config_rev of one epoch: after a restore, revisions are counted again from that of the backup.
 type siteConfigs struct {
 	mu    sync.Mutex
 	sites map[string]*siteConfig
@@ -22,6 +22,7 @@ type siteConfigs struct {
 
 // siteConfig is one site's config objects, compiled. It does not change.
 type siteConfig struct {
+	epoch     string
 	rev       int64
 	set       *rules.Set
 	campaigns map[string]*campaign
@@ -32,10 +33,14 @@ func newSiteConfigs() *siteConfigs { return &siteConfigs{sites: map[string]*site
 // get gives the config of a site as of its present revision. What had to be
 // read is compiled by the returned function, outside the View.
 func (sc *siteConfigs) get(tx *keyspace.Tx, site core.Site, log *slog.Logger) (func() *siteConfig, error) {
+	epoch, err := core.Epoch(tx)
+	if err != nil {
+		return nil, err
+	}
 	sc.mu.Lock()
 	have := sc.sites[site.ID]
 	sc.mu.Unlock()
-	if have != nil && have.rev == site.ConfigRev {
+	if have != nil && have.epoch == epoch && have.rev == site.ConfigRev {
 		return func() *siteConfig { return have }, nil
 	}
 	docs := rules.Config{}
@@ -50,7 +55,7 @@ func (sc *siteConfigs) get(tx *keyspace.Tx, site core.Site, log *slog.Logger) (f
 		}
 	}
 	return func() *siteConfig {
-		made := compileConfig(docs, site, log)
+		made := compileConfig(docs, epoch, site, log)
 		sc.mu.Lock()
 		defer sc.mu.Unlock()
 		sc.sites[site.ID] = made
@@ -58,12 +63,12 @@ func (sc *siteConfigs) get(tx *keyspace.Tx, site core.Site, log *slog.Logger) (f
 	}, nil
 }
 
-func compileConfig(docs rules.Config, site core.Site, log *slog.Logger) *siteConfig {
+func compileConfig(docs rules.Config, epoch string, site core.Site, log *slog.Logger) *siteConfig {
 	set, err := rules.Compile(docs)
 	if err != nil {
 		log.Warn("some rules of a site are left out", "site", site.ID, "err", err)
 	}
-	made := &siteConfig{rev: site.ConfigRev, set: set, campaigns: map[string]*campaign{}}
+	made := &siteConfig{epoch: epoch, rev: site.ConfigRev, set: set, campaigns: map[string]*campaign{}}
 	for id, doc := range docs[rules.KindCampaigns] {
 		c := &campaign{}
 		if err := json.Unmarshal(doc, c); err != nil {

@@ -166,7 +166,7 @@ func (f *feed) whisper(to addressee, fr *frame) {
 func (f *feed) behind(p position) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return p.seq > f.at.seq || p.epoch != f.at.epoch
+	return !f.at.reaches(p)
 }
 
 // between gives the events in (from, to]; ok false: not all of them are kept.

@@ -140,6 +140,9 @@ type position struct {
 	seq   int64
 }
 
+// reaches says whether all that had happened at another position has happened at this one.
+func (p position) reaches(other position) bool { return p.epoch == other.epoch && p.seq >= other.seq }
+
 // opening is what a receiver begins with.
 type opening struct {
 	at     position // everything up to here is in frames or not for him
@@ -196,7 +199,7 @@ func (h *hub) catchUp(ctx context.Context, f *feed) error {
 	defer cancel()
 	if err := h.node.ReadIndex(ctx); err != nil {
 		h.log.Debug("catching up for a client", "site", f.site, "err", err)
-		return retryable(codeUnavailable, "this node has not yet seen what you have seen on another one; use that one", time.Second)
+		return errBehind()
 	}
 	return f.refresh()
 }

@@ -146,7 +146,7 @@ type framesView struct {
 
 func (s *Server) describeSync(op *huma.Operation) {
 	op.Description = "See docs/events.md. The next call passes epoch, and since = seq."
-	op.Parameters = append(placeParams(), &huma.Param{
+	op.Parameters = append(placeParams(resumeSince), &huma.Param{
 		Name: "wait", In: "query", Description: "Seconds to wait for events, up to 25; none: answers at once", Schema: &huma.Schema{Type: "number"}})
 	op.Responses["200"] = &huma.Response{Description: http.StatusText(http.StatusOK), Content: map[string]*huma.MediaType{
 		"application/json": {Schema: schemaOf[framesView](s)},
@@ -156,13 +156,15 @@ func (s *Server) describeSync(op *huma.Operation) {
 func (s *Server) describeSocket(op *huma.Operation) {
 	op.Description = "See docs/events.md. Subprotocols: parlor.v1, and bearer.<token> instead of an Authorization header. " +
 		"Text messages carry the object that sync answers. Close codes: 4000 resync, 4001 unauthorized, 4002 going-away."
-	op.Parameters = placeParams()
+	op.Parameters = placeParams(resumeSince)
 	op.Responses["101"] = &huma.Response{Description: http.StatusText(http.StatusSwitchingProtocols)}
 }
 
-func placeParams() []*huma.Param {
+const resumeSince = "seq of the answer before; none: from now on"
+
+func placeParams(since string) []*huma.Param {
 	return []*huma.Param{
 		{Name: "epoch", In: "query", Description: "Of the answer before", Schema: &huma.Schema{Type: "string"}},
-		{Name: "since", In: "query", Description: "seq of the answer before; none: from now on", Schema: &huma.Schema{Type: "integer"}},
+		{Name: "since", In: "query", Description: since, Schema: &huma.Schema{Type: "integer"}},
 	}
 }

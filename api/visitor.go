@@ -22,15 +22,15 @@ func (s *Server) visitorRoutes() {
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/page", id: "visitPage", tag: tag, who: forNewcomer,
 		summary: "A visitor looks at a page: who he is and what he is to see"}, s.visitPage)
 	register(s, endpoint{method: http.MethodPut, path: "/v1/visitor/variables", id: "setVariables", tag: tag, who: forVisitor,
-		summary: "Sets custom variables and decides again"}, s.setVariables)
+		summary: "Sets custom variables and decides again", current: true}, s.setVariables)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/chat/open", id: "openChat", tag: tag, who: forVisitor,
 		summary: "The chat button was clicked: what the window is to show"}, s.openWindow)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/chat", id: "requestChat", tag: tag, who: forVisitor,
-		summary: "Asks for a chat"}, s.requestChat)
+		summary: "Asks for a chat", current: true}, s.requestChat)
 	register(s, endpoint{method: http.MethodGet, path: "/v1/visitor/chat", id: "getVisitorChat", tag: tag, who: forVisitor,
 		summary: "The visitor's present chat, else his last one, with its messages"}, s.visitorChat)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/chat/end", id: "endVisitorChat", tag: tag, who: forVisitor,
-		summary: "Ends the chat"}, s.endVisitorChat)
+		summary: "Ends the chat", current: true}, s.endVisitorChat)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/typing", id: "visitorTyping", tag: tag, who: forVisitor,
 		summary: "The visitor writes"}, s.visitorTyping)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/invitation", id: "answerInvitation", tag: tag, who: forVisitor,

@@ -1,0 +1,59 @@
+package api_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
+
+// backup gives what puts a group of one back to where it is now, in another epoch.
+func (w *world) backup() (restore func()) {
+	g, n := w.group, w.group.members[0]
+	kept := int(n.Applied())
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		then := &fakeNode{group: g, moved: make(chan struct{})}
+		then.catchUp(g.log[:kept])
+		n.mu.Lock()
+		n.state = then.state
+		n.mu.Unlock()
+		err := n.replaced(func(tx *keyspace.Tx) error {
+			_, err := tx.HSet([]byte("system:group"), []byte("epoch"), []byte("epoch-2"))
+			return err
+		})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+	}
+}
+
+// The first change after a restore has the revision of the first that was undone.
+func TestARuleThatARestoreHasUndoneDecidesNoMore(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	alice, restore := w.login("alice"), w.backup()
+	alice.do("PUT", "/v1/config/segments/undone", object{"when": object{}}).ok()
+	w.stranger().visit("https://shop.example/")
+	restore()
+	alice.do("PUT", "/v1/config/segments/meant", object{"when": object{}}).ok()
+	if _, page := w.stranger().visit("https://shop.example/"); !slices.Equal(page.Segments, []string{"meant"}) {
+		t.Errorf("a visitor is in the segments %q", page.Segments)
+	}
+}
+
+func TestABrowserGivesUpACampaignThatARestoreHasUndone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	alice, restore := w.login("alice"), w.backup()
+	const path = "/v1/campaigns/default?site=shop"
+	alice.do("PUT", "/v1/config/campaigns/default", object{"name": "undone"}).ok()
+	browser := w.stranger().with("If-None-Match", w.stranger().do("GET", path, nil).ok().header.Get("ETag"))
+	restore()
+	alice.do("PUT", "/v1/config/campaigns/default", object{"name": "meant"}).ok()
+	var campaign struct{ Name string }
+	if browser.do("GET", path, nil).ok(&campaign); campaign.Name != "meant" {
+		t.Errorf("the campaign is %q", campaign.Name)
+	}
+}

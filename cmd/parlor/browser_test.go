@@ -1,13 +1,14 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/parlorchat/parlor/web/webtest"
 )
 
 // TestFirstChatInABrowser is the demo as people use it: the shop on one node,
-// the console on another, and the visitor's node killed while they talk.
+// the console on another, the visitor's node killed and a backup restored while they talk.
 func TestFirstChatInABrowser(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -26,6 +27,11 @@ func TestFirstChatInABrowser(t *testing.T) {
 			if err := g.startMember(g.members[0]); err != nil {
 				t.Fatal(err)
 			}
+		},
+		Backup: func(t *testing.T) func() {
+			file := filepath.Join(t.TempDir(), "noon.parlor")
+			g.mustParlor(t, g.members[2], "backup", file)
+			return func() { g.mustParlor(t, g.members[2], "restore", file, "--yes", "--without-backup") }
 		},
 	})
 }

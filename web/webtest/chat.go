@@ -24,14 +24,16 @@ type Target struct {
 	// Restart, if any, stops the node that serves Shop without a word, in the
 	// middle of the chat. It need not come back before Restart returns.
 	Restart func(t *testing.T)
+	// Backup, if any, takes one in the middle of the chat, and gives what puts the group back to it.
+	Backup func(t *testing.T) (restore func())
 	// Pictures, if not empty, is a folder for what the tabs looked like.
 	Pictures string
 }
 
 // FirstChat is the story of a first chat: a visitor opens the window on a shop's
 // page and fills the form in, an agent answers on the console, they talk, the
-// visitor walks on to another page, a node dies, they go on, the visitor ends
-// the chat. At no time may the browser complain.
+// visitor walks on to another page, a node dies, they go on, a backup is restored,
+// the visitor ends the chat. At no time may the browser complain.
 func FirstChat(t *testing.T, target Target) {
 	browser := Open(t)
 	agent := browser.Tab("the agent")
@@ -73,6 +75,9 @@ func FirstChat(t *testing.T, target Target) {
 			talk.says(visitor, fmt.Sprintf("Are you still there? %d", i))
 			talk.says(agent, fmt.Sprintf("I am. %d", i))
 		}
+	}
+	if target.Backup != nil {
+		talk.outlives(target.Backup(t))
 	}
 
 	visitor.Click(visitor.Window, "header button", "End chat")
@@ -160,6 +165,20 @@ func (k *talk) begins(text string, seen bool) {
 		return
 	}
 	k.agent.Until("what the visitor is writing", k.agent.Page, fmt.Sprintf(`(document.querySelector(".preview")?.innerText || "").includes(%s)`, quote(text)))
+}
+
+// outlives has a restore undo two messages. The next ones get their numbers.
+func (k *talk) outlives(restore func()) {
+	k.t.Helper()
+	kept := len(k.lines)
+	k.says(k.agent, "It costs 5 euros.")
+	k.says(k.visitor, "So little?")
+	k.visitor.Lenient()
+	k.agent.Lenient()
+	restore()
+	k.lines = k.lines[:kept]
+	k.says(k.agent, "It costs 50 euros.")
+	k.says(k.visitor, "I take it.")
 }
 
 // agree waits until both sides show the conversation as it was.

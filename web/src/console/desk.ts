@@ -3,7 +3,7 @@ import { Hosts } from "../shared/hosts";
 import { complete, merge } from "../shared/messages";
 import { Entry, Outbox, session } from "../shared/outbox";
 import { Store } from "../shared/store";
-import { Connection, Sync } from "../shared/sync";
+import { Connection, since, Sync } from "../shared/sync";
 import { TypingSignal, typingFor } from "../shared/typing";
 import { onWake } from "../shared/wake";
 import { Agent, AgentStatus, Chat, Cursor, Department, Frame, Message, Sent, Visitor } from "../shared/types";
@@ -22,7 +22,7 @@ export interface View {
   agents: Record<string, Agent>;
   departments: Record<string, Department>;
   messages: Record<string, Message[]>;
-  /** Up to which message each chat was read. */
+  /** Up to which message each chat was read. It is kept by epoch: after a restore, other messages get the same numbers. */
   seen: Record<string, number>;
   /** What visitors are typing, by chat. */
   typing: Record<string, { preview: string; until: number }>;
@@ -59,6 +59,8 @@ export class Desk {
   private signals: Record<string, TypingSignal> = {};
   /** What was written into each chat and not sent: agents go from one chat to the next. */
   private drafts: Record<string, string>;
+  /** Of the state that was loaded. */
+  private epoch = "";
   private stopped = false;
   private retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -81,7 +83,7 @@ export class Desk {
       agents: {},
       departments: {},
       messages: {},
-      seen: recall("seen"),
+      seen: {},
       typing: {},
       details: {},
       outbox: [],
@@ -116,9 +118,10 @@ export class Desk {
       const me = await this.call<{ agent: Agent; hosts?: string[] } & Cursor>("GET", "/v1/me");
       this.hosts.add(me.hosts);
       this.store.set({ me: me.agent });
+      this.sync = this.syncFrom({ epoch: me.epoch, seq: me.seq });
       await this.load();
       if (this.stopped) return;
-      this.follow({ epoch: me.epoch, seq: me.seq });
+      this.sync.start();
       this.outbox.flush();
     } catch (e) {
       if (this.stopped) return;
@@ -137,8 +140,8 @@ export class Desk {
     this.alerts.count(0);
   }
 
-  private follow(cursor: Cursor): void {
-    this.sync = new Sync({
+  private syncFrom(cursor: Cursor): Sync {
+    return new Sync({
       ...this.caller,
       base: "/v1",
       cursor,
@@ -150,7 +153,6 @@ export class Desk {
       },
       unauthorized: () => this.unauthorized(),
     });
-    this.sync.start();
   }
 
   /** Loads what is there now: at the start, and when too much was missed. */
@@ -168,6 +170,9 @@ export class Desk {
     const messages: Record<string, Message[]> = {};
     await Promise.all([...mine, ...over].map(async (c) => (messages[c.id] = await this.fetchMessages(c.id, 0))));
     const agent = agents.find((a) => a.id === me);
+    const { epoch } = this.sync!.cursor;
+    const seen = epoch === this.epoch ? this.view.seen : recall<number>("seen:" + epoch);
+    this.epoch = epoch;
     this.store.set({
       ready: true,
       error: null,
@@ -177,8 +182,10 @@ export class Desk {
       agents: byId(agents),
       departments: byId(departments),
       messages,
+      seen,
     });
     this.leaveLost();
+    this.read();
     if (this.view.me.role === "admin") void this.settings.reload();
   }
 
@@ -226,7 +233,7 @@ export class Desk {
 
   /** Calls the API as the agent; a failure is the caller's to show. */
   call<T = unknown>(method: string, path: string, body?: unknown, options?: CallOptions): Promise<T> {
-    return call<T>(this.caller, method, path, body, options);
+    return call<T>(this.caller, method, method === "GET" && this.sync ? since(this.sync.cursor, path) : path, body, options);
   }
 
   /** Runs what the agent asked for; a failure is shown, the answer says whether it worked. */
@@ -268,7 +275,7 @@ export class Desk {
     const last = list.length ? list[list.length - 1].seq : 0;
     if ((seen[selected.id] || 0) >= last) return;
     this.store.set({ seen: { ...seen, [selected.id]: last } });
-    keep("seen", this.view.seen);
+    keep("seen:" + this.epoch, this.view.seen);
   }
 
   unread(chat: Chat): number {

@@ -30,7 +30,8 @@ export function follow(caller: Caller, cursor: Cursor, busy: () => boolean, fram
         const answer = await call<Envelope>(caller, "GET", `/v1/visitor/sync?epoch=${encodeURIComponent(cursor.epoch)}&since=${cursor.seq}&wait=25`, undefined, { timeout: 35000 });
         if (stopped) return;
         backoff.reset();
-        Object.assign(cursor, { epoch: answer.epoch, seq: answer.seq });
+        cursor.epoch = answer.epoch!;
+        cursor.seq = answer.seq!;
         frames(answer.frames || []);
       } catch (e) {
         if (stopped) return;

@@ -50,7 +50,10 @@ export async function call<T>({ hosts, token }: Caller, method: string, path: st
   for (let left = hosts.all.length; ; left--) {
     const host = hosts.current;
     const abort = stop || new AbortController();
-    const timer = setTimeout(() => abort.abort(), timeout);
+    const timer = setTimeout(() => {
+      hosts.next(host);
+      abort.abort();
+    }, timeout);
     const bearer = token();
     if (bearer) headers.Authorization = "Bearer " + bearer;
     if (body) headers["Content-Type"] = "application/json";
@@ -59,7 +62,7 @@ export async function call<T>({ hosts, token }: Caller, method: string, path: st
       return await read(await fetch(host + path, { method, headers, body: (body && JSON.stringify(body)) as string, credentials: "omit", signal: abort.signal }));
     } catch (e) {
       const error = e instanceof ApiError ? e : new ApiError(0, "network", String(e));
-      if (!error.elsewhere) throw error;
+      if (!error.elsewhere || stop?.signal.aborted) throw error;
       hosts.next(host);
       if (left < 2) throw error;
     } finally {

@@ -44,6 +44,11 @@ const wait = 25;
 /** After two sockets that did not open: polls this long before the next attempt. */
 const pollFor = 60000;
 
+/** A path that shows a cursor: events come from there on, and state is no older, whichever node answers. */
+export function since({ epoch, seq }: Cursor, path: string): string {
+  return `${path}${path.includes("?") ? "&" : "?"}epoch=${encodeURIComponent(epoch)}&since=${seq}`;
+}
+
 /**
  * Keeps a client at the end of the event stream over a WebSocket, or over
  * long-polls where sockets do not get through. The cursor (epoch, seq) is all
@@ -94,7 +99,6 @@ export class Sync {
   wake(): void {
     if (!this.running) return;
     if (this.timers.retry !== undefined) {
-      this.clear("retry");
       this.backoff.reset();
       this.connect();
     } else if (this.socket && this.socket.readyState === 1) {
@@ -107,6 +111,7 @@ export class Sync {
 
   private connect(): void {
     if (!this.running) return;
+    this.clear("retry");
     this.o.state("connecting");
     if (this.broken) {
       // One that runs already connects when it is done.
@@ -119,7 +124,6 @@ export class Sync {
 
   private openSocket(Socket: typeof WebSocket): void {
     const host = this.o.hosts.current;
-    const { epoch, seq } = this.o.cursor;
     let opened = false;
     let over = false;
     let socket: WebSocket;
@@ -133,7 +137,7 @@ export class Sync {
       if (this.running) this.ended(host, opened, code);
     };
     try {
-      socket = new Socket(`${host.replace(/^http/, "ws")}${this.o.base}/socket?epoch=${encodeURIComponent(epoch)}&since=${seq}`, ["parlor.v1", "bearer." + this.o.token()]);
+      socket = new Socket(host.replace(/^http/, "ws") + since(this.cursor, this.o.base + "/socket"), ["parlor.v1", "bearer." + this.o.token()]);
     } catch {
       // The URL or the policy forbids sockets here for good: poll.
       this.failedSockets = 2;
@@ -208,21 +212,17 @@ export class Sync {
   private async longPoll(): Promise<void> {
     const stop = (this.poll = new AbortController());
     try {
-      const { epoch, seq } = this.o.cursor;
-      const path = `${this.o.base}/sync?epoch=${encodeURIComponent(epoch)}&since=${seq}&wait=`;
-      // The first poll does not hang, so that we know soon whether the way is open.
-      let envelope = await call<Envelope>(this.o, "GET", path + 0, undefined, { stop });
+      const path = (seconds: number) => since(this.cursor, `${this.o.base}/sync?wait=${seconds}`);
+      // The first poll does not hang, so that we know soon whether the way is open. It goes round the hosts:
+      // after sockets that did not open, it might be the turn of the same silent one each time.
+      let envelope = await call<Envelope>(this.o, "GET", path(0));
       while (this.running && this.poll === stop) {
         this.backoff.reset();
         this.o.state("online");
         await this.take(envelope);
         if (!this.running || this.poll !== stop || this.broken) return;
         if (this.env.WebSocket && this.env.now() >= this.pollUntil) return this.connect();
-        const at = this.o.cursor;
-        envelope = await call<Envelope>(this.o, "GET", `${this.o.base}/sync?epoch=${encodeURIComponent(at.epoch)}&since=${at.seq}&wait=${wait}`, undefined, {
-          stop,
-          timeout: (wait + 10) * 1000,
-        });
+        envelope = await call<Envelope>(this.o, "GET", path(wait), undefined, { stop, timeout: (wait + 10) * 1000 });
       }
     } catch (e) {
       if (!this.running || this.poll !== stop) return;
@@ -271,7 +271,8 @@ export class Sync {
     this.broken = false;
     const held = this.held || [];
     this.held = null;
-    for (const envelope of held) await this.take(envelope);
+    // One of them may be a reset again: the rest are held then, ahead of what comes meanwhile.
+    for (const envelope of held) void this.take(envelope);
     if (this.running && !this.socket && !this.poll) this.connect();
   }
 

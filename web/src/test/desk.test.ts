@@ -19,7 +19,10 @@ globals.WebSocket = undefined; // it polls then
 class Site {
   chats: Chat[] = [];
   messages: Record<string, Message[]> = {};
+  epoch = "e";
   seq = 0;
+  /** Chats are asked for at a node that has none yet, unless it is shown how far the others are. */
+  lags = false;
   private polls: ((e: Envelope) => void)[] = [];
 
   private tell(envelope: Envelope): void {
@@ -29,17 +32,17 @@ class Site {
   event(type: string, chat: Chat): void {
     this.chats = [...this.chats.filter((c) => c.id !== chat.id), chat];
     const frame: Frame = { seq: ++this.seq, type, chat: chat.id, visitor: chat.visitor, data: { chat } };
-    this.tell({ epoch: "e", seq: this.seq, frames: [frame] });
+    this.tell({ epoch: this.epoch, seq: this.seq, frames: [frame] });
   }
 
   reset(): void {
     this.seq += 5000;
-    this.tell({ epoch: "e", seq: this.seq, reset: true, frames: [] });
+    this.tell({ epoch: this.epoch, seq: this.seq, reset: true, frames: [] });
   }
 
   private async answer(method: string, url: URL): Promise<unknown> {
     const { pathname, searchParams } = url;
-    const at = { epoch: "e", seq: this.seq };
+    const at = { epoch: this.epoch, seq: this.seq };
     const [, , list, id, part] = pathname.split("/");
     switch (list) {
       case "me":
@@ -50,6 +53,7 @@ class Site {
       case "offline-messages":
         return { offline_messages: [] };
       case "chats":
+        if (this.lags && (searchParams.get("epoch") !== this.epoch || +searchParams.get("since")! < this.seq)) return { chats: [], messages: [] };
         if (part === "messages") return { messages: this.messages[id] || [] };
         if (id) return method === "POST" ? {} : this.chats.find((c) => c.id === id);
         return { chats: this.chats.filter((c) => c.status === searchParams.get("status") && (!searchParams.has("agent") || c.agent === searchParams.get("agent"))) };
@@ -155,5 +159,36 @@ test("who signs out is told of the chats that go on with him, and of no others",
   site.event("chat.transferred", chat("c3", "chatting", "bob"));
   await pass(10);
   assert.equal(desk.talking(), 0);
+  desk.stop();
+});
+
+test("after a restore, a message is unread though one with its number was read", async () => {
+  kept.clear();
+  const site = new Site();
+  site.chats = [chat("c1", "chatting", "alice")];
+  site.messages.c1 = [said(1, "agent", "alice"), said(2, "visitor", "v-c1")];
+  const desk = await open(site);
+  desk.select({ kind: "chat", id: "c1" });
+  desk.select({ kind: "visitors" });
+  site.reset();
+  await pass(10);
+  assert.equal(desk.unread(desk.view.chats.c1), 0);
+  site.epoch = "restored";
+  site.reset();
+  await pass(10);
+  assert.equal(desk.unread(desk.view.chats.c1), 1);
+  desk.stop();
+});
+
+test("what is loaded is no older than the events that were heard", async () => {
+  const site = new Site();
+  site.lags = true;
+  site.event("chat.assigned", chat("c1", "chatting", "alice"));
+  const desk = await open(site);
+  assert.deepEqual(Object.keys(desk.view.chats), ["c1"]);
+  site.messages.c2 = [said(1, "visitor", "v-c2")];
+  site.event("chat.transferred", chat("c2", "chatting", "alice"));
+  await pass(10);
+  assert.equal(desk.view.messages.c2.length, 1);
   desk.stop();
 });

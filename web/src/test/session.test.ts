@@ -2,6 +2,7 @@ import { test } from "node:test";
 import assert from "node:assert/strict";
 import { pass, quiet } from "./clock";
 import { Session } from "../window/session";
+import { ToLoader } from "../shared/bridge";
 import { Chat, Envelope, Message } from "../shared/types";
 
 const globals = globalThis as any;
@@ -15,11 +16,16 @@ const said = (text: string, seq: number): Message => ({ seq, id: text + seq, fro
 
 /** What the server knows of the visitor: his last chat. */
 class Server {
+  epoch = "e";
   seq = 1;
   chat: Chat | null = null;
   messages: Message[] = [];
   /** Messages do not get through. */
   cut = false;
+  /** The token is not taken. */
+  unknown = false;
+  /** With which the chat was last asked for. */
+  shown = "";
   /** What was left while nobody was there, by the key it came with. */
   left = new Map<string, string>();
   private polls: ((e: Envelope) => void)[] = [];
@@ -33,23 +39,36 @@ class Server {
   /** Too much happened for the client to be told all of it. */
   reset(): void {
     this.seq += 5000;
-    for (const answer of this.polls.splice(0)) answer({ epoch: "e", seq: this.seq, reset: true, frames: [] });
+    for (const answer of this.polls.splice(0)) answer({ epoch: this.epoch, seq: this.seq, reset: true, frames: [] });
+  }
+
+  event(type: string): void {
+    const frames = [{ seq: ++this.seq, type, data: { chat: this.chat } }];
+    for (const answer of this.polls.splice(0)) answer({ epoch: this.epoch, seq: this.seq, frames });
+  }
+
+  /** What it knows is that of a backup. */
+  restored(): void {
+    this.epoch += "'";
+    this.reset();
   }
 
   private answer(url: URL): unknown {
-    const at = { epoch: "e", seq: this.seq };
+    const at = { epoch: this.epoch, seq: this.seq };
     const since = +(url.searchParams.get("after") || 0);
-    const state = { chat: this.chat, messages: this.messages.filter((m) => m.seq > since), ...at };
+    const state = { chat: this.chat, messages: this.messages.filter((m) => m.seq > since).slice(0, 1000), ...at };
     switch (url.pathname) {
       case "/v1/visitor/chat/open":
         return { window: { state: "chat" }, chat: this.chat?.status === "ended" ? null : this.chat };
       case "/v1/visitor/sync":
         return url.searchParams.get("wait") === "0" ? { ...at, frames: [] } : new Promise((done) => this.polls.push(done));
     }
+    this.shown = `${url.searchParams.get("epoch")} ${url.searchParams.get("since")}`;
     return state;
   }
 
   fetch = async (url: string, init: { body: string; headers: Record<string, string> }): Promise<unknown> => {
+    if (this.unknown) return { ok: false, status: 401, json: async () => ({ code: "unauthorized" }), headers: { get: () => null } };
     if (url.endsWith("/offline-messages")) {
       this.left.set(init.headers["Idempotency-Key"], JSON.parse(init.body).fields.message);
       if (this.cut) throw new TypeError("the answer got lost");
@@ -63,10 +82,10 @@ class Server {
   };
 }
 
-async function open(server: Server): Promise<Session> {
+async function open(server: Server, tell: (message: ToLoader) => void = () => {}): Promise<Session> {
   quiet();
   globals.fetch = server.fetch;
-  const session = new Session({ token: "t", hosts: [], cursor: { epoch: "e", seq: 1 }, campaign: { id: "default" }, visitor: "v", language: "en", open: true }, () => {});
+  const session = new Session({ token: "t", hosts: [], cursor: { epoch: "e", seq: 1 }, campaign: { id: "default" }, visitor: "v", language: "en", open: true }, tell);
   await pass(10);
   return session;
 }
@@ -136,4 +155,86 @@ test("who asks for a chat when the last agent has just gone need not write every
   await session.request({ name: "Ada", question: "How much is it?" });
   assert.equal(session.store.get().phase, "offline");
   assert.deepEqual(session.known, { name: "Ada", question: "How much is it?" });
+});
+
+test("after a restore, what was undone does not hide the messages that get its numbers", async () => {
+  const server = new Server();
+  server.talk("c", "chatting", 3);
+  const session = await open(server);
+  server.messages = [said("c", 1), said("later", 2)];
+  server.restored();
+  await pass(10);
+  assert.deepEqual(shown(session), ["c1", "later2"]);
+  assert.equal(server.shown, "e' 5001");
+});
+
+test("a chat whose end a restore has undone goes on", async () => {
+  const server = new Server();
+  server.talk("c", "chatting", 1);
+  const session = await open(server);
+  server.talk("c", "ended", 1);
+  await session.end();
+  server.talk("c", "chatting", 1);
+  server.restored();
+  await pass(10);
+  assert.equal(session.store.get().phase, "chat");
+});
+
+test("a chat that is not in the backup has ended, and can still be read", async () => {
+  for (const last of [null, { id: "earlier", visitor: "v", status: "ended" as const, created_at: 0 }]) {
+    const server = new Server();
+    server.talk("c", "waiting", 2);
+    const session = await open(server);
+    server.chat = last;
+    server.messages = [];
+    server.restored();
+    await pass(10);
+    assert.equal(session.store.get().phase, "ended");
+    assert.deepEqual(shown(session), ["c1", "c2"]);
+  }
+});
+
+test("a chat that is newer than the state that was loaded goes on", async () => {
+  const server = new Server();
+  server.talk("c", "waiting", 0);
+  const session = await open(server);
+  server.chat = null;
+  server.reset();
+  await pass(10);
+  server.talk("c", "waiting", 0);
+  server.event("chat.created");
+  await pass(10);
+  assert.equal(session.store.get().phase, "chat");
+});
+
+test("who is filling in the form for his next chat is not taken back to the last one", async () => {
+  const server = new Server();
+  server.talk("c", "chatting", 1);
+  const session = await open(server);
+  server.talk("c", "ended", 1);
+  await session.end();
+  await session.begin();
+  server.restored();
+  await pass(10);
+  assert.equal(session.store.get().phase, "prechat");
+});
+
+test("a long chat is shown to its end", async () => {
+  const server = new Server();
+  server.talk("c", "chatting", 2001);
+  const session = await open(server);
+  await pass(10);
+  assert.equal(shown(session).length, 2001);
+});
+
+test("if the loader gets no other token, it is asked again", async () => {
+  const server = new Server();
+  let asked = 0;
+  await open(server, (m) => void (m.t === "renew" && asked++));
+  server.unknown = true;
+  server.restored();
+  await pass(10);
+  assert.equal(asked, 1);
+  await pass(15000);
+  assert.equal(asked, 2);
 });

@@ -12,6 +12,8 @@ class Group {
   /** Events up to this one are not kept any more. */
   trimmed = 0;
   down = new Set<string>();
+  /** Hosts without power: they do not even refuse. */
+  silent = new Set<string>();
   socketsWork = true;
   sockets: FakeSocket[] = [];
   polls: string[] = [];
@@ -34,7 +36,9 @@ class Group {
 
   fetch = async (url: string, init: { signal: AbortSignal }): Promise<unknown> => {
     const u = new URL(url);
+    if (init.signal.aborted) throw new Error("aborted");
     this.polls.push(u.origin);
+    if (this.silent.has(u.origin)) await new Promise((_, fail) => (init.signal.onabort = () => fail(new Error("aborted"))));
     if (this.down.has(u.origin)) throw new TypeError("connection refused");
     const since = +u.searchParams.get("since")!;
     if (+u.searchParams.get("wait")! > 0 && since === this.last && this.status === 200) {
@@ -70,6 +74,7 @@ class FakeSocket {
     this.epoch = u.searchParams.get("epoch")!;
     this.since = +u.searchParams.get("since")!;
     setTimeout(() => {
+      if (group.silent.has(this.host)) return;
       if (!group.socketsWork || group.down.has(this.host)) return this.end(1006);
       if (this.readyState !== 0) return;
       this.readyState = 1;
@@ -109,7 +114,7 @@ class FakeSocket {
   }
 }
 
-function client(group: Group, options: { cursor?: Cursor; reset?: () => Promise<void>; random?: () => number; sockets?: boolean } = {}) {
+function client(group: Group, options: { cursor?: Cursor; reset?: () => Promise<void>; random?: () => number; sockets?: boolean; hosts?: number } = {}) {
   quiet();
   (globalThis as any).fetch = group.fetch;
   const got: number[] = [];
@@ -122,7 +127,7 @@ function client(group: Group, options: { cursor?: Cursor; reset?: () => Promise<
       all.push(this);
     }
   }
-  const hosts = new Hosts(["http://a", "http://b", "http://c"]);
+  const hosts = new Hosts(["http://a", "http://b", "http://c"].slice(0, options.hosts));
   const sync = new Sync({
     hosts,
     token: () => "T.o-k_en",
@@ -242,6 +247,21 @@ test("a browser without sockets polls", async () => {
   await pass(1000);
   assert.deepEqual(c.got, [1, 2, 3]);
   assert.ok(g.polls.length < 10, `${g.polls.length} polls in a minute`);
+});
+
+test("who polls leaves a host that has gone silent, and none because the page wakes up", async () => {
+  const g = new Group();
+  const c = client(g, { sockets: false });
+  c.sync.start();
+  await pass(100);
+  c.sync.wake();
+  await pass(100);
+  assert.equal(c.hosts.current, "http://a");
+  g.silent.add("http://a");
+  await pass(30000);
+  g.add(1);
+  await pass(60000);
+  assert.deepEqual(c.got, [1]);
 });
 
 test("after a reset the state is loaded first, then come the frames that followed", async () => {
@@ -427,6 +447,40 @@ test("whatever breaks, each event arrives once and in order", async () => {
     await pass(120000);
     assert.equal(c.seen.resets, 0, `seed ${seed}`);
     assert.deepEqual(c.got, upTo(g.last), `seed ${seed}`);
+    c.sync.stop();
+    await settle();
+  }
+});
+
+test("whatever breaks while state is loaded, the client has all that happened, and one socket", async () => {
+  for (let seed = 1; seed <= 100; seed++) {
+    const r = random(seed);
+    const g = new Group();
+    let loaded = { epoch: g.epoch, seq: 0 };
+    const reset = async () => {
+      const state = { epoch: g.epoch, seq: g.last };
+      await new Promise((done) => setTimeout(done, r() * 3000));
+      if (r() < 0.2) throw new Error("no answer");
+      loaded = state;
+      c.got.length = 0;
+    };
+    const c = client(g, { random: r, reset, hosts: 2 + (seed % 2) });
+    c.sync.start();
+    for (let step = 0; step < 60; step++) {
+      const dice = r();
+      if (dice < 0.4) g.add();
+      else if (dice < 0.55) g.sockets[0]?.end([1006, 4000, 4002][Math.floor(r() * 3)]);
+      else if (dice < 0.65) g.epoch += "'";
+      else if (dice < 0.7) g.socketsWork = !g.socketsWork;
+      else if (dice < 0.75) g.silent = new Set(["http://" + "abcdef"[Math.floor(r() * 6)]]);
+      else if (dice < 0.8) c.sync.wake();
+      await pass(Math.floor(r() * (r() < 0.05 ? 60000 : 1000)));
+      assert.ok(g.sockets.length < 2, `seed ${seed}: ${g.sockets.length} sockets`);
+    }
+    g.add();
+    await pass(180000);
+    assert.equal(loaded.epoch, g.epoch, `seed ${seed}`);
+    assert.deepEqual(c.got.filter((seq) => seq > loaded.seq), upTo(g.last, loaded.seq + 1), `seed ${seed}`);
     c.sync.stop();
     await settle();
   }

@@ -4,11 +4,11 @@ import { Init, ToLoader } from "../shared/bridge";
 import { complete, merge } from "../shared/messages";
 import { Entry, Outbox, session } from "../shared/outbox";
 import { Store } from "../shared/store";
-import { Connection, Sync } from "../shared/sync";
+import { Connection, since, Sync } from "../shared/sync";
 import { TypingSignal, typingFor } from "../shared/typing";
 import { onWake } from "../shared/wake";
 import { randomId } from "../shared/id";
-import { Article, Campaign, Chat, Cursor, Field, Frame, Message, Sent } from "../shared/types";
+import { Article, Campaign, Chat, Field, Frame, Message, Sent } from "../shared/types";
 
 export type Phase = "loading" | "failed" | "kb" | "prechat" | "offline" | "offline-sent" | "chat" | "ended";
 
@@ -50,11 +50,20 @@ interface RequestAnswer {
   queue?: { position: number; eta_s?: number };
 }
 
+interface Conversation {
+  chat: Chat | null;
+  messages: Message[];
+}
+
 /** What a form holds, by field. */
 export type Values = Record<string, string>;
 
 /** How often the place in the queue is asked for: others leaving it make no event for us. */
 const queueEvery = 8000;
+/** How long the loader has to get another token, before the one that was refused is tried again. */
+const renewWithin = 10000;
+/** An answer has this many messages at most. */
+const page = 1000;
 
 /** The visitor's conversation: what the window shows, and everything that changes it. */
 export class Session {
@@ -73,6 +82,8 @@ export class Session {
   private queueTimer: ReturnType<typeof setTimeout> | undefined;
   private typingTimer: ReturnType<typeof setTimeout> | undefined;
   private told = "";
+  /** A chat that is shown as ended because the server did not have it. If it was only too new, an event brings it. */
+  private missing = "";
 
   constructor(init: Init, private tell: (message: ToLoader) => void) {
     this.token = init.token;
@@ -114,12 +125,15 @@ export class Session {
       base: "/v1/visitor",
       cursor: init.cursor,
       frames: (frames) => this.take(frames),
-      reset: () => this.load(),
+      reset: () => this.reload(),
       state: (connection) => {
         this.set({ connection });
         if (connection === "online") this.outbox.wake();
       },
-      unauthorized: () => this.tell({ t: "renew" }),
+      unauthorized: () => {
+        this.tell({ t: "renew" });
+        setTimeout(() => this.sync.start(), renewWithin);
+      },
     });
     onWake(() => {
       this.sync.wake();
@@ -228,7 +242,7 @@ export class Session {
   async end(): Promise<void> {
     this.typing.stop();
     try {
-      const answer = await call<{ chat: Chat; messages: Message[] }>(this.caller, "POST", "/v1/visitor/chat/end?chat=" + encodeURIComponent(this.view.chat?.id || ""), {});
+      const answer = await call<Conversation>(this.caller, "POST", "/v1/visitor/chat/end?chat=" + encodeURIComponent(this.view.chat?.id || ""), {});
       if (answer.chat) this.adopt(answer.chat);
       this.set({ messages: merge(this.view.messages, answer.messages || []) });
     } catch (e) {
@@ -257,17 +271,42 @@ export class Session {
     this.set({ campaign });
   }
 
-  /** Loads the conversation: at the start, and when frames were missed that are gone. */
-  private async load(): Promise<void> {
-    const fetch = (after: number) => call<{ chat: Chat | null; messages: Message[] } & Cursor>(this.caller, "GET", "/v1/visitor/chat?after=" + after);
-    const after = this.view.chat ? complete(this.view.messages) : 0;
-    let answer = await fetch(after);
+  /** The visitor's last chat with its messages; of the one that is named, only those after some seq. */
+  private async fetch(after = 0, of?: string): Promise<Conversation> {
+    const { chat, messages } = await call<Conversation>(this.caller, "GET", since(this.sync.cursor, `/v1/visitor/chat?after=${after}&limit=${page}`));
     // Another tab has begun another chat, of which we have nothing.
-    if (after && answer.chat && !this.isCurrent(answer.chat.id)) answer = await fetch(0);
-    if (!answer.chat || (!this.view.chat && answer.chat.status === "ended")) return;
-    this.adopt(answer.chat);
-    for (const m of answer.messages || []) this.outbox.confirm(m.client_id);
-    this.set({ messages: merge(this.view.messages, answer.messages || []) });
+    if (after && chat && chat.id !== of) return this.fetch();
+    if (!chat || messages.length < page) return { chat, messages };
+    const rest = await this.fetch(messages[page - 1].seq, chat.id);
+    return rest.chat?.id === chat.id ? { ...rest, messages: merge(messages, rest.messages) } : rest;
+  }
+
+  /** Loads what is missing of the conversation. */
+  private async load(): Promise<void> {
+    this.show(await this.fetch(complete(this.view.messages), this.view.chat?.id));
+  }
+
+  /** Loads all of it anew. A restore may have undone the chat, its end, or messages whose numbers others will get. */
+  private async reload(): Promise<void> {
+    const { chat, messages } = await this.fetch();
+    const shown = this.view.chat;
+    if (shown && (!chat || (chat.status === "ended" && chat.created_at < shown.created_at))) {
+      this.adopt({ ...shown, status: "ended" });
+      if (shown.status !== "ended") this.missing = shown.id;
+      return;
+    }
+    if (chat && this.isCurrent(chat.id)) {
+      const notes = this.view.notes.filter((n) => n.after <= complete(messages));
+      this.set({ messages, notes, ...(chat.status !== "ended" && { chat }) });
+    }
+    this.show({ chat, messages });
+  }
+
+  private show({ chat, messages }: Conversation): void {
+    if (!chat || (!this.view.chat && chat.status === "ended")) return;
+    this.adopt(chat);
+    for (const m of messages) this.outbox.confirm(m.client_id);
+    this.set({ messages: merge(this.view.messages, messages) });
   }
 
   private isCurrent(chat: string): boolean {
@@ -283,7 +322,8 @@ export class Session {
       this.set({ messages: [], notes: [], agent: "" });
     }
     // An end is final: an older picture of the chat, arriving late, does not undo it.
-    if (before?.id === chat.id && before.status === "ended") return;
+    if (before?.id === chat.id && before.status === "ended" && !(chat.id === this.missing && chat.status !== "ended")) return;
+    this.missing = "";
     const agent = chat.agent ? agentName || (before?.agent === chat.agent ? this.view.agent : "") || chat.agent : "";
     const ended = chat.status === "ended";
     this.set({

@@ -191,11 +191,22 @@ func (e *env) pageURL() *url.URL {
 }
 
 func parseURL(s string) *url.URL {
-	u, err := url.Parse(cut(s))
+	u, err := url.Parse(wellFormed(cut(s)))
 	if err != nil || u.Host == "" {
 		return nil
 	}
 	return u
+}
+
+// wellFormed escapes what browsers leave as it is and package url refuses: a % that begins no escape, and a ;.
+func wellFormed(address string) string {
+	parts := strings.Split(strings.ReplaceAll(address, ";", "%3B"), "%")
+	for i := 1; i < len(parts); i++ {
+		if len(parts[i]) < 2 || strings.Trim(parts[i][:2], "0123456789abcdefABCDEF") != "" {
+			parts[i] = "25" + parts[i]
+		}
+	}
+	return strings.Join(parts, "%")
 }
 
 func text(of func(*Facts) string) func(*env) value {

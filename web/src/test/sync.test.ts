@@ -299,6 +299,24 @@ test("while the state is being loaded, losing the socket does not load it twice"
   assert.deepEqual(c.got, [11]);
 });
 
+test("a second reset during the first loses nothing that followed it", async () => {
+  const g = new Group();
+  g.epoch = "e2";
+  let done = () => {};
+  const c = client(g, { reset: () => new Promise<void>((r) => (done = r)) });
+  c.sync.start();
+  await pass(100);
+  g.epoch = "e3";
+  g.add(1);
+  g.add(1);
+  done();
+  await pass(100);
+  g.add(1);
+  done();
+  await pass(100);
+  assert.deepEqual(c.got, [2, 3]);
+});
+
 test("an event that is told twice counts once", async () => {
   const g = new Group();
   const c = client(g);

@@ -41,7 +41,6 @@ type endpoint struct {
 	site    string
 	id      string
 	rev     int64 // of the document that says all this
-	epoch   string
 	url     string
 	keys    [][]byte // the secret, and during a rotation the one before
 	client  *http.Client
@@ -85,7 +84,7 @@ func (p *endpoint) request(ctx context.Context, e *core.Event, now time.Time) (*
 	if err != nil {
 		return nil, fmt.Errorf("making a request: %w", err)
 	}
-	id := messageID(p.epoch, e)
+	id := messageID(e)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", userAgent)
 	req.Header.Set(HeaderID, id)

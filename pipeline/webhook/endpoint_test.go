@@ -50,18 +50,16 @@ func TestRetryAfterHeader(t *testing.T) {
 	}
 }
 
-// TestMessageIDs: the id of an event depends on its history, site and number
-// only, and on each of them.
-func TestMessageIDs(t *testing.T) {
-	e := func(site string, seq int64) *core.Event { return &core.Event{Site: site, Seq: seq} }
-	first := messageID("e1", e("shop", 7))
-	if again := messageID("e1", &core.Event{Site: "shop", Seq: 7, Type: "chat.created", At: 5}); again != first {
-		t.Errorf("%s and %s", first, again)
-	}
-	for _, other := range []string{messageID("e2", e("shop", 7)), messageID("e1", e("shop", 8)), messageID("e1", e("shop2", 7))} {
-		if other == first {
-			t.Errorf("two events are %s", other)
+func TestNoTwoEventsHaveOneID(t *testing.T) {
+	ids := map[string]bool{}
+	for _, e := range []core.Event{
+		{Site: "shop", Seq: 7}, {Site: "shop", Seq: 8}, {Site: "shop2", Seq: 7}, {Site: "shop", Seq: 7, At: 5},
+		{Site: "shop", Seq: 7, Type: "chat.created"}, {Site: "shop", Seq: 7, Data: []byte("{}")},
+	} {
+		if ids[messageID(&e)] {
+			t.Errorf("%+v has the id of another", e)
 		}
+		ids[messageID(&e)] = true
 	}
 }
 

@@ -30,9 +30,9 @@ func body(e *core.Event) ([]byte, error) {
 }
 
 // messageID names an event for its receivers: the same for every attempt, on
-// every node, and no other event of any site has it. The epoch is in it
-// because numbers come again after a restore from a backup.
-func messageID(epoch string, e *core.Event) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s/%d", epoch, e.Site, e.Seq))
+// every node, and no other event of any site has it. Numbers come again after a restore,
+// but for later events; those of the backup keep their ids, for some may be sent again.
+func messageID(e *core.Event) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%d/%s/%s", e.Site, e.Seq, e.At, e.Type, e.Data))
 	return "evt_" + hex.EncodeToString(sum[:16])
 }

@@ -101,7 +101,7 @@ func (m *Module) consumer(site, epoch string, doc core.ConfigDocument) (c pipeli
 		return c, false, errors.New("it has no url")
 	}
 	end := &endpoint{
-		store: m.store, site: site, id: doc.ID, rev: doc.Rev, epoch: epoch,
+		store: m.store, site: site, id: doc.ID, rev: doc.Rev,
 		url: conf.URL, client: m.public, log: m.log.With("site", site, "webhook", doc.ID), metrics: m.metrics,
 	}
 	if conf.AllowPrivate {

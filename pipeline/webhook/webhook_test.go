@@ -301,6 +301,29 @@ func TestDelivery(t *testing.T) {
 	}
 }
 
+// A backup has the cursor before an event that was under way, and arrived. It comes again, and the receiver must know it.
+func TestAnEventKeepsItsIDOverARestore(t *testing.T) {
+	r := newReceiver(t, func(w http.ResponseWriter, _ delivery) bool {
+		w.WriteHeader(http.StatusBadGateway)
+		return true
+	})
+	g := newShop(t)
+	stop := lead(t, g, fast())
+	hook(t, g, "crm", r.URL, map[string]any{"events": []string{"message.created"}})
+	g.Chat(t, "shop", "v")
+	g.Say(t, "v", "hello")
+	pipelinetest.Eventually(t, "it arrives", func() bool { return len(r.deliveries()) > 0 })
+	stop()
+	g.RenewFirst(t, "restored")
+	g.Chat(t, "shop", "w")
+	before := len(r.deliveries()) + 1 // one may be on its way
+	lead(t, g, fast())
+	pipelinetest.Eventually(t, "it comes again", func() bool { return len(r.deliveries()) > before })
+	if all := r.deliveries(); all[0].ID != all[before].ID {
+		t.Errorf("it was %s and is %s", all[0].ID, all[before].ID)
+	}
+}
+
 // TestGone: 410 disables the webhook, which drops its cursor. Enabled again,
 // it begins there.
 func TestGone(t *testing.T) {

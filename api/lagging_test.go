@@ -28,6 +28,19 @@ func TestAVisitorEndsAChatThatAMemberLacks(t *testing.T) {
 	}
 }
 
+func TestAWindowOpensOnAChatThatAMemberLacks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	w.online("alice")
+	visitor, _ := w.stranger().visit("https://shop.example/")
+	w.group.members[1].pause()
+	visitor.request("Ann")
+	var got struct{ Chat *chatView }
+	if visitor.at(1).do("POST", "/v1/visitor/chat/open", object{}).ok(&got); got.Chat == nil {
+		t.Error("it shows the form")
+	}
+}
+
 func TestAVariableIsSetBackToWhatAMemberStillHas(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

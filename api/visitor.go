@@ -24,7 +24,7 @@ func (s *Server) visitorRoutes() {
 	register(s, endpoint{method: http.MethodPut, path: "/v1/visitor/variables", id: "setVariables", tag: tag, who: forVisitor,
 		summary: "Sets custom variables and decides again", current: true}, s.setVariables)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/chat/open", id: "openChat", tag: tag, who: forVisitor,
-		summary: "The chat button was clicked: what the window is to show"}, s.openWindow)
+		summary: "The chat button was clicked: what the window is to show", current: true}, s.openWindow)
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/chat", id: "requestChat", tag: tag, who: forVisitor,
 		summary: "Asks for a chat", current: true}, s.requestChat)
 	register(s, endpoint{method: http.MethodGet, path: "/v1/visitor/chat", id: "getVisitorChat", tag: tag, who: forVisitor,

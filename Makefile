@@ -95,6 +95,9 @@ large-keys: ## how long single commands on keys of a million elements stop the s
 failover: ## ROUNDS=20 kills, transfers and standstills of the leader as a client sees them, and the memory of idle nodes
 	PARLOR_FAILOVER=$(or $(ROUNDS),20) go test ./cmd/parlor -run 'Test(Failover|Standstill)Figures$$' -count=1 -timeout 30m -v
 
+browsers: ## ROUNDS=60 of chats over bad lines while nodes fail and are restored: windows and consoles show what the group has (Linux, Node 20)
+	PARLOR_BROWSERS=$(or $(ROUNDS),60) go test ./cmd/parlor -run 'TestBrowsersShow' -count=1 -timeout 0 -v
+
 powercut: build ## all power is cut, on disks that forget what was not synced: in a million writes, in checkpoints, compactions, installations and starts (Linux, FUSE, root)
 	go -C testdata/powercut run . -parlor $(CURDIR)/parlor
 
@@ -114,5 +117,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls expiry large huge huge-group crowded slow-disks tight strangers large-keys mixed failover
+.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls expiry large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

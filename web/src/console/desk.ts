@@ -1,6 +1,6 @@
 import { ApiError, call, Caller, CallOptions } from "../shared/call";
 import { Hosts } from "../shared/hosts";
-import { complete, merge } from "../shared/messages";
+import { complete, lacks, merge } from "../shared/messages";
 import { Entry, Outbox, session } from "../shared/outbox";
 import { Store } from "../shared/store";
 import { Connection, since, Sync } from "../shared/sync";
@@ -61,6 +61,8 @@ export class Desk {
   private drafts: Record<string, string>;
   /** Of the state that was loaded. */
   private epoch = "";
+  /** Chats whose messages are being loaded. */
+  private loading = new Set<string>();
   private stopped = false;
   private retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -96,6 +98,7 @@ export class Desk {
       storage: session(),
       key: "parlor-console-outbox:" + me.id,
       send: (e) => call<Sent>(this.caller, "POST", `/v1/chats/${e.chat}/messages`, { client_id: e.client_id, text: e.text }, { key: e.client_id }),
+      epoch: () => this.sync?.cursor.epoch,
       sent: (e, sent) => this.addMessages(e.chat, [{ ...sent, from: { type: "agent", id: me.id, name: me.name }, type: "text", text: e.text, client_id: e.client_id }]),
       changed: (outbox) => this.store.set({ outbox }),
     });
@@ -206,8 +209,12 @@ export class Desk {
 
   /** A chat that went to somebody else, or back into a queue, is not looked at any more. */
   private leaveLost(): void {
-    const { selected, chats, me } = this.view;
-    if (selected.kind === "chat" && chats[selected.id]?.agent !== me.id) this.select({ kind: "visitors" });
+    const { selected } = this.view;
+    if (selected.kind === "chat" && !this.isMine(selected.id)) this.select({ kind: "visitors" });
+  }
+
+  private isMine(chat: string): boolean {
+    return this.view.chats[chat]?.agent === this.view.me.id;
   }
 
   private async list<T>(name: keyof Page<T>, path: string): Promise<T[]> {
@@ -264,7 +271,7 @@ export class Desk {
     this.read();
     const visitor = this.visitor();
     if (visitor) void this.look(visitor);
-    if (selected.kind === "chat" && !this.view.messages[selected.id]) void this.refresh(selected.id);
+    this.fillGaps();
   }
 
   /** The agent has seen what the selected chat says. */
@@ -298,20 +305,19 @@ export class Desk {
   }
 
   async setStatus(status: AgentStatus): Promise<void> {
-    if (await this.act("PUT", "/v1/me/status", { status })) this.store.set({ me: { ...this.view.me, status } });
+    const { me } = this.view;
+    if ((await this.act("PUT", "/v1/me/status", { status })) && me === this.view.me) this.store.set({ me: { ...me, status } });
   }
 
   /** Takes a chat that was given to this agent. */
   async accept(chat: string): Promise<void> {
-    if (await this.act("POST", `/v1/chats/${chat}/accept`, {})) this.patch(chat, { accepted_at: Date.now() });
+    await this.change(chat, "accept", { accepted_at: Date.now() });
   }
 
   /** Takes a chat out of the queue. */
   async pull(chat: string): Promise<void> {
-    if (!(await this.act("POST", `/v1/chats/${chat}/accept`, {}))) return;
-    // The event that says so may still be on its way.
-    if (this.view.chats[chat]?.status === "waiting") this.patch(chat, { status: "chatting", agent: this.view.me.id, accepted_at: Date.now() });
-    this.select({ kind: "chat", id: chat });
+    const taken = await this.change(chat, "accept", { status: "chatting", agent: this.view.me.id, accepted_at: Date.now() });
+    if (taken && this.isMine(chat)) this.select({ kind: "chat", id: chat });
   }
 
   transfer(chat: string, to: { department?: string; agent?: string }): Promise<boolean> {
@@ -320,7 +326,7 @@ export class Desk {
 
   async end(chat: string): Promise<void> {
     this.signals[chat]?.stop();
-    if (await this.act("POST", `/v1/chats/${chat}/end`, {})) this.patch(chat, { status: "ended" });
+    await this.change(chat, "end", { status: "ended" });
   }
 
   /** Takes a chat that is over off the list. */
@@ -395,13 +401,25 @@ export class Desk {
     this.store.set({ details: { ...this.view.details, [visitor]: found } });
   }
 
+  /** Loads what the agent's chats lack: he gets no events of what is said before one is his. */
+  private fillGaps(): void {
+    const { chats, messages } = this.view;
+    for (const id in chats) if (this.isMine(id) && (!messages[id] || lacks(messages[id], chats[id]))) void this.refresh(id);
+  }
+
   private async refresh(chat: string): Promise<void> {
+    if (this.stopped || this.loading.has(chat)) return;
+    this.loading.add(chat);
+    const epoch = this.epoch;
     try {
       const messages = await this.fetchMessages(chat, complete(this.view.messages[chat] || []));
-      this.addMessages(chat, messages, true);
+      if (epoch === this.epoch) this.addMessages(chat, messages, true);
     } catch (e) {
-      this.store.set({ error: e as ApiError });
+      if (this.isMine(chat)) this.store.set({ error: e as ApiError });
     }
+    this.loading.delete(chat);
+    clearTimeout(this.retry);
+    this.retry = setTimeout(() => this.fillGaps(), 3000);
   }
 
   private addMessages(chat: string, more: Message[], known = false): void {
@@ -413,9 +431,12 @@ export class Desk {
     this.read();
   }
 
-  private patch(chat: string, part: Partial<Chat>): void {
+  /** Does something to a chat, and shows it before the event says so; unless one has overtaken the answer, which may be out of date then. */
+  private async change(chat: string, action: "accept" | "end", part: Partial<Chat>): Promise<boolean> {
     const known = this.view.chats[chat];
-    if (known) this.store.set({ chats: { ...this.view.chats, [chat]: { ...known, ...part } } });
+    const done = await this.act("POST", `/v1/chats/${chat}/${action}`, {});
+    if (done && known && known === this.view.chats[chat]) this.store.set({ chats: { ...this.view.chats, [chat]: { ...known, ...part } } });
+    return done;
   }
 
   /** Applies events, in order, and does what follows from them. */
@@ -424,10 +445,8 @@ export class Desk {
     this.store.set(changes.view);
     this.leaveLost();
     for (const [chat, messages] of Object.entries(changes.messages)) this.addMessages(chat, messages);
-    for (const chat of changes.given) {
-      void this.refresh(chat.id);
-      this.alerts.raise(this.words.chat(this.name(this.view, chat)), chat.page_url || "", chat.id);
-    }
+    this.fillGaps();
+    for (const chat of changes.given) this.alerts.raise(this.words.chat(this.name(this.view, chat)), chat.page_url || "", chat.id);
     for (const m of changes.fresh) {
       const { selected } = this.view;
       if (document.hidden || selected.kind !== "chat" || selected.id !== m.chat.id) this.alerts.raise(this.name(this.view, m.chat), m.message.text, m.chat.id);

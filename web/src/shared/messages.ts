@@ -1,4 +1,4 @@
-import { Message } from "./types";
+import { Chat, Message } from "./types";
 
 /** Adds messages to a list that is ordered by seq; what is there already stays as it is. */
 export function merge(list: Message[], more: Message[]): Message[] {
@@ -21,6 +21,11 @@ export function complete(list: Message[]): number {
     seq = m.seq;
   }
   return seq;
+}
+
+/** Whether a chat is known to have messages that are not in the list. */
+export function lacks(list: Message[], chat: Chat): boolean {
+  return complete(list) < Math.max(list.length, chat.last_seq || 0);
 }
 
 /** Messages may have this many bytes of UTF-8. */

@@ -22,6 +22,8 @@ export interface OutboxOptions {
   /** Names the writer: nobody else's entries are read. */
   key: string;
   send(entry: Entry): Promise<Sent>;
+  /** Of the events that are followed. */
+  epoch(): string | undefined;
   /** An entry was stored by the server. */
   sent(entry: Entry, sent: Sent): void;
   changed(entries: Entry[]): void;
@@ -123,8 +125,11 @@ export class Outbox {
   /** Sends one entry; false if nothing can be sent now. */
   private async deliver(entry: Entry): Promise<boolean> {
     try {
+      const epoch = this.o.epoch();
       const sent = await this.o.send(entry);
       this.backoff.reset();
+      // A restore may have undone it, and given its seq to another: it is sent again.
+      if (epoch !== this.o.epoch()) return true;
       this.o.sent(entry, sent);
       this.remove(entry.client_id);
       return true;

@@ -23,6 +23,10 @@ class Site {
   seq = 0;
   /** Chats are asked for at a node that has none yet, unless it is shown how far the others are. */
   lags = false;
+  /** Answers take so many ms, events none. */
+  late = 0;
+  /** Messages cannot be loaded. */
+  cut = false;
   private polls: ((e: Envelope) => void)[] = [];
 
   private tell(envelope: Envelope): void {
@@ -63,6 +67,8 @@ class Site {
 
   fetch = async (url: string, init: { method: string }): Promise<unknown> => {
     const body = await this.answer(init.method, new URL(url));
+    if (this.late && !url.includes("/sync")) await new Promise((done) => setTimeout(done, this.late));
+    if (this.cut && url.includes("/messages")) throw new TypeError("no connection");
     return body ? { ok: true, status: 200, json: async () => body } : { ok: false, status: 404, json: async () => ({ code: "not_found" }), headers: { get: () => null } };
   };
 }
@@ -190,5 +196,32 @@ test("what is loaded is no older than the events that were heard", async () => {
   site.event("chat.transferred", chat("c2", "chatting", "alice"));
   await pass(10);
   assert.equal(desk.view.messages.c2.length, 1);
+  desk.stop();
+});
+
+test("a chat that was taken and is back in the queue before the answer comes stays there", async () => {
+  const site = new Site();
+  site.chats = [chat("c1", "waiting")];
+  const desk = await open(site);
+  site.late = 1000;
+  void desk.pull("c1");
+  site.event("chat.assigned", chat("c1", "chatting", "alice"));
+  await pass(10);
+  site.event("chat.transferred", chat("c1", "waiting"));
+  await pass(3000);
+  assert.equal(desk.view.chats.c1.status, "waiting");
+  desk.stop();
+});
+
+test("what was said in a chat before it became the agent's is asked for until it comes", async () => {
+  const site = new Site();
+  const desk = await open(site);
+  site.cut = true;
+  site.messages.c1 = [said(1, "visitor", "v-c1")];
+  site.event("chat.transferred", chat("c1", "chatting", "alice"));
+  await pass(10000);
+  site.cut = false;
+  await pass(5000);
+  assert.equal(desk.view.messages.c1.length, 1);
   desk.stop();
 });

@@ -24,6 +24,7 @@ function desk(answers: (ApiError | "lost" | "ok")[] = [], storage: Storage | nul
     new Outbox({
       storage,
       key: "box",
+      epoch: () => "e",
       random: () => 0.5,
       changed: (list) => (shown = list),
       sent: (e) => void sent.push(e.text),

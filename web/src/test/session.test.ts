@@ -22,6 +22,10 @@ class Server {
   messages: Message[] = [];
   /** Messages do not get through. */
   cut = false;
+  /** Answers take so many ms, events none. */
+  late = 0;
+  /** The keys with which chats were asked for. */
+  requests = new Set<string>();
   /** The token is not taken. */
   unknown = false;
   /** With which the chat was last asked for. */
@@ -60,6 +64,8 @@ class Server {
     switch (url.pathname) {
       case "/v1/visitor/chat/open":
         return { window: { state: "chat" }, chat: this.chat?.status === "ended" ? null : this.chat };
+      case "/v1/visitor/messages":
+        return { seq: this.messages.push(said("sent", this.messages.length + 1)) };
       case "/v1/visitor/sync":
         return url.searchParams.get("wait") === "0" ? { ...at, frames: [] } : new Promise((done) => this.polls.push(done));
     }
@@ -69,15 +75,20 @@ class Server {
 
   fetch = async (url: string, init: { body: string; headers: Record<string, string> }): Promise<unknown> => {
     if (this.unknown) return { ok: false, status: 401, json: async () => ({ code: "unauthorized" }), headers: { get: () => null } };
+    if (url.endsWith("/visitor/chat")) {
+      this.requests.add(init.headers["Idempotency-Key"]);
+      if (this.cut) throw new TypeError("the answer got lost");
+    }
     if (url.endsWith("/offline-messages")) {
       this.left.set(init.headers["Idempotency-Key"], JSON.parse(init.body).fields.message);
       if (this.cut) throw new TypeError("the answer got lost");
     }
-    if (url.endsWith("/messages")) {
+    if (url.endsWith("/messages") && (this.cut || this.chat?.status === "ended")) {
       if (this.cut) throw new TypeError("no connection");
       return { ok: false, status: 409, json: async () => ({ code: "chat_ended" }), headers: { get: () => null } };
     }
     const body = await this.answer(new URL(url));
+    if (this.late && !url.includes("/sync")) await new Promise((done) => setTimeout(done, this.late));
     return { ok: true, status: 200, json: async () => body };
   };
 }
@@ -194,9 +205,9 @@ test("a chat that is not in the backup has ended, and can still be read", async 
   }
 });
 
-test("a chat that is newer than the state that was loaded goes on", async () => {
+test("a chat that the server did not have begins anew when an event brings it", async () => {
   const server = new Server();
-  server.talk("c", "waiting", 0);
+  server.talk("c", "waiting", 2);
   const session = await open(server);
   server.chat = null;
   server.reset();
@@ -204,6 +215,7 @@ test("a chat that is newer than the state that was loaded goes on", async () => 
   server.talk("c", "waiting", 0);
   server.event("chat.created");
   await pass(10);
+  assert.deepEqual(shown(session), []);
   assert.equal(session.store.get().phase, "chat");
 });
 
@@ -237,4 +249,46 @@ test("if the loader gets no other token, it is asked again", async () => {
   assert.equal(asked, 1);
   await pass(15000);
   assert.equal(asked, 2);
+});
+
+test("an answer that an event has overtaken does not undo it", async () => {
+  const server = new Server();
+  server.talk("c", "waiting", 0);
+  const session = await open(server);
+  server.late = 1000;
+  await pass(8500); // it has asked for its place in the queue
+  server.talk("c", "chatting", 0);
+  server.event("chat.assigned");
+  await pass(3000);
+  assert.equal(session.store.get().chat?.status, "chatting");
+});
+
+test("a message whose answer a restore has overtaken is sent again", async () => {
+  const server = new Server();
+  server.talk("c", "chatting", 3);
+  const session = await open(server);
+  server.late = 1000;
+  session.send("hello");
+  await pass(10);
+  server.late = 0;
+  server.talk("c", "chatting", 1);
+  server.restored();
+  await pass(3000);
+  assert.deepEqual(session.store.get().messages.map((m) => m.seq), [1, 2]);
+});
+
+test("a request whose answer got lost and whose chat came is not repeated by the next one", async () => {
+  const server = new Server();
+  const session = await open(server);
+  server.cut = true;
+  await session.request({ name: "Ada" });
+  server.talk("c", "chatting", 0);
+  server.event("chat.created");
+  await pass(10);
+  assert.equal(session.store.get().error, null);
+  server.talk("c", "ended", 0);
+  await session.end();
+  await session.begin();
+  await session.request({ name: "Ada" });
+  assert.equal(server.requests.size, 2);
 });

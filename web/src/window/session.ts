@@ -1,7 +1,7 @@
 import { ApiError, call, Caller } from "../shared/call";
 import { Hosts } from "../shared/hosts";
 import { Init, ToLoader } from "../shared/bridge";
-import { complete, merge } from "../shared/messages";
+import { complete, lacks, merge } from "../shared/messages";
 import { Entry, Outbox, session } from "../shared/outbox";
 import { Store } from "../shared/store";
 import { Connection, since, Sync } from "../shared/sync";
@@ -58,8 +58,8 @@ interface Conversation {
 /** What a form holds, by field. */
 export type Values = Record<string, string>;
 
-/** How often the place in the queue is asked for: others leaving it make no event for us. */
-const queueEvery = 8000;
+/** How often we ask for what no event will tell: the place in the queue, and messages that could not be loaded. */
+const askEvery = 8000;
 /** How long the loader has to get another token, before the one that was refused is tried again. */
 const renewWithin = 10000;
 /** An answer has this many messages at most. */
@@ -79,11 +79,13 @@ export class Session {
   /** What the next form begins with. */
   known: Values = {};
   private next: "prechat" | "offline" = "prechat";
-  private queueTimer: ReturnType<typeof setTimeout> | undefined;
+  private askTimer: ReturnType<typeof setTimeout> | undefined;
   private typingTimer: ReturnType<typeof setTimeout> | undefined;
   private told = "";
-  /** A chat that is shown as ended because the server did not have it. If it was only too new, an event brings it. */
+  /** A chat that is shown as ended because the server did not have it. If it was only too new, or its request comes again, an event brings it. */
   private missing = "";
+  /** Counts resets and events of chats: an answer that one of them has overtaken may be older than what is shown. */
+  private news = 0;
 
   constructor(init: Init, private tell: (message: ToLoader) => void) {
     this.token = init.token;
@@ -112,6 +114,7 @@ export class Session {
       storage: session(),
       key: "parlor-outbox:" + init.visitor,
       send: (e) => call<Sent>(this.caller, "POST", "/v1/visitor/messages", { client_id: e.client_id, text: e.text, chat: e.chat || undefined }, { key: e.client_id }),
+      epoch: () => this.sync.cursor.epoch,
       sent: (e, sent) => {
         const mine: Message = { ...sent, from: { type: "visitor", id: init.visitor }, type: "text", text: e.text, client_id: e.client_id };
         if (this.isCurrent(e.chat)) this.set({ messages: merge(this.view.messages, [mine]) });
@@ -161,7 +164,7 @@ export class Session {
   async begin(): Promise<void> {
     this.set({ phase: "loading", error: null });
     try {
-      const answer = await call<OpenAnswer>(this.caller, "POST", "/v1/visitor/chat/open", {});
+      const answer = await this.latest(() => call<OpenAnswer>(this.caller, "POST", "/v1/visitor/chat/open", {}));
       const { state, next, form, articles = [] } = answer.window;
       if (answer.chat && answer.chat.status !== "ended") {
         this.adopt(answer.chat);
@@ -172,7 +175,7 @@ export class Session {
       }
       this.outbox.flush();
     } catch (e) {
-      this.set({ phase: "failed", error: e as ApiError });
+      if (this.view.phase === "loading") this.set({ phase: "failed", error: e as ApiError });
     }
   }
 
@@ -183,12 +186,13 @@ export class Session {
 
   /** Asks for a chat with what the form holds. */
   request(values: Values): Promise<void> {
+    const news = this.news;
     return this.submit<RequestAnswer>("/v1/visitor/chat", values, { prechat: values }, async (answer) => {
       if (!answer.chat) {
         this.known = values;
         return this.set({ phase: "offline", form: this.view.campaign.offline?.fields || [] });
       }
-      this.adopt({ ...answer.chat, position: answer.queue?.position });
+      if (news === this.news) this.adopt({ ...answer.chat, position: answer.queue?.position });
       await this.load().catch(() => {
         // The frames bring what there is.
       });
@@ -241,10 +245,10 @@ export class Session {
   /** Ends the chat. */
   async end(): Promise<void> {
     this.typing.stop();
+    const news = this.news;
     try {
       const answer = await call<Conversation>(this.caller, "POST", "/v1/visitor/chat/end?chat=" + encodeURIComponent(this.view.chat?.id || ""), {});
-      if (answer.chat) this.adopt(answer.chat);
-      this.set({ messages: merge(this.view.messages, answer.messages || []) });
+      if (news === this.news) this.show(answer);
     } catch (e) {
       this.set({ error: e as ApiError });
     }
@@ -281,13 +285,21 @@ export class Session {
     return rest.chat?.id === chat.id ? { ...rest, messages: merge(messages, rest.messages) } : rest;
   }
 
+  /** Asks until the answer has not been overtaken. */
+  private async latest<T>(ask: () => Promise<T>): Promise<T> {
+    const news = this.news;
+    const answer = await ask();
+    return news === this.news ? answer : this.latest(ask);
+  }
+
   /** Loads what is missing of the conversation. */
   private async load(): Promise<void> {
-    this.show(await this.fetch(complete(this.view.messages), this.view.chat?.id));
+    this.show(await this.latest(() => this.fetch(complete(this.view.messages), this.view.chat?.id)));
   }
 
   /** Loads all of it anew. A restore may have undone the chat, its end, or messages whose numbers others will get. */
   private async reload(): Promise<void> {
+    this.news++;
     const { chat, messages } = await this.fetch();
     const shown = this.view.chat;
     if (shown && (!chat || (chat.status === "ended" && chat.created_at < shown.created_at))) {
@@ -315,14 +327,16 @@ export class Session {
 
   /** The chat is now like this. */
   private adopt(chat: Chat, agentName = chat.agent_name): void {
-    const before = this.view.chat;
+    const before = chat.id === this.missing && chat.status !== "ended" ? null : this.view.chat;
     if (before?.id !== chat.id) {
       // Nothing of the chat that was shown before belongs to this one.
       if (before) this.outbox.drop(before.id);
-      this.set({ messages: [], notes: [], agent: "" });
+      this.set({ messages: [], notes: [], agent: "", error: null });
+      // It is the answer to a request that has had none.
+      this.submitted = {};
     }
     // An end is final: an older picture of the chat, arriving late, does not undo it.
-    if (before?.id === chat.id && before.status === "ended" && !(chat.id === this.missing && chat.status !== "ended")) return;
+    if (before?.id === chat.id && before.status === "ended") return;
     this.missing = "";
     const agent = chat.agent ? agentName || (before?.agent === chat.agent ? this.view.agent : "") || chat.agent : "";
     const ended = chat.status === "ended";
@@ -333,15 +347,17 @@ export class Session {
       phase: ended ? "ended" : "chat",
       ...(ended && { typing: 0 }),
     });
-    clearTimeout(this.queueTimer);
-    if (chat.status === "waiting") this.queueTimer = setTimeout(() => void this.askQueue(), queueEvery);
+    clearTimeout(this.askTimer);
+    this.askTimer = setTimeout(() => void this.ask(), askEvery);
   }
 
-  private async askQueue(): Promise<void> {
+  private async ask(): Promise<void> {
+    const { chat, messages } = this.view;
+    if (!chat || (chat.status !== "waiting" && !lacks(messages, chat))) return;
     try {
       await this.load();
     } catch {
-      this.queueTimer = setTimeout(() => void this.askQueue(), queueEvery);
+      this.askTimer = setTimeout(() => void this.ask(), askEvery);
     }
   }
 
@@ -349,6 +365,7 @@ export class Session {
   private take(frames: Frame[]): void {
     for (const f of frames) {
       const data = f.data || {};
+      if (data.chat) this.news++;
       switch (f.type) {
         case "chat.created":
         case "chat.queued":

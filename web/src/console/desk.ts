@@ -416,6 +416,8 @@ export class Desk {
       if (epoch === this.epoch) this.addMessages(chat, messages, true);
     } catch (e) {
       if (this.isMine(chat)) this.store.set({ error: e as ApiError });
+      // Or it would be tried again with each event of the site.
+      await new Promise((done) => setTimeout(done, 1000));
     }
     this.loading.delete(chat);
     clearTimeout(this.retry);

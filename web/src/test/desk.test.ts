@@ -27,6 +27,8 @@ class Site {
   late = 0;
   /** Messages cannot be loaded. */
   cut = false;
+  /** How often they were asked for in vain. */
+  failures = 0;
   private polls: ((e: Envelope) => void)[] = [];
 
   private tell(envelope: Envelope): void {
@@ -68,7 +70,7 @@ class Site {
   fetch = async (url: string, init: { method: string }): Promise<unknown> => {
     const body = await this.answer(init.method, new URL(url));
     if (this.late && !url.includes("/sync")) await new Promise((done) => setTimeout(done, this.late));
-    if (this.cut && url.includes("/messages")) throw new TypeError("no connection");
+    if (this.cut && url.includes("/messages")) throw new TypeError("failure " + ++this.failures);
     return body ? { ok: true, status: 200, json: async () => body } : { ok: false, status: 404, json: async () => ({ code: "not_found" }), headers: { get: () => null } };
   };
 }
@@ -219,7 +221,11 @@ test("what was said in a chat before it became the agent's is asked for until it
   site.cut = true;
   site.messages.c1 = [said(1, "visitor", "v-c1")];
   site.event("chat.transferred", chat("c1", "chatting", "alice"));
-  await pass(10000);
+  for (let i = 0; i < 100; i++) {
+    await pass(100);
+    site.event("chat.updated", chat("c2", "waiting"));
+  }
+  assert.ok(site.failures < 15, `${site.failures} tries in ten seconds`);
   site.cut = false;
   await pass(5000);
   assert.equal(desk.view.messages.c1.length, 1);

@@ -162,9 +162,9 @@ func (s *Server) describeSocket(op *huma.Operation) {
 
 const resumeSince = "seq of the answer before; none: from now on"
 
-func placeParams(since string) []*huma.Param {
+func placeParams(aboutSince string) []*huma.Param {
 	return []*huma.Param{
 		{Name: "epoch", In: "query", Description: "Of the answer before", Schema: &huma.Schema{Type: "string"}},
-		{Name: "since", In: "query", Description: since, Schema: &huma.Schema{Type: "integer"}},
+		{Name: "since", In: "query", Description: aboutSince, Schema: &huma.Schema{Type: "integer"}},
 	}
 }

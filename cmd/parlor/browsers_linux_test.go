@@ -18,11 +18,11 @@ import (
 func TestBrowsersShowWhatTheGroupHas(t *testing.T) {
 	rounds, _ := strconv.Atoi(os.Getenv("PARLOR_BROWSERS"))
 	if rounds == 0 {
-		t.Skip("make browsers")
+		t.Skip("takes minutes and needs Node: make browsers")
 	}
 	g := startGroup(t, 3, demoSite(), "--rate-limits=false")
 	tell := startBrowsers(t, g)
-	chat := func() { time.Sleep(rand.N(2 * time.Second)) }
+	chat := func() { time.Sleep(rand.N(2 * time.Second)) } // nothing is waited for: faults are to come at any moment
 	faults := []func(m *member){
 		func(m *member) {
 			p, _ := m.process()

@@ -68,6 +68,9 @@ stalls: ## how long writes take on NODES=3 while checkpoints, compactions and sn
 expiry: ## writes while gigabytes on the disk expire together, SECONDS=60 after the filling began (Linux)
 	PARLOR_EXPIRY=$(or $(SECONDS),60) go test ./cmd/parlor -run 'TestExpiryFigures$$' -count=1 -timeout 20m -v
 
+cold: ## commands that look up thousands of rows, in keys of ELEMENTS=1000000 that are on the disk only (Linux, root)
+	PARLOR_COLD=$(or $(ELEMENTS),1000000) go test ./cmd/parlor -run 'TestColdFigures$$' -count=1 -timeout 30m -v
+
 large: ## what a node with KEYS=10000000 keys costs beside one with 10 000, its restart, and a flush of all of them (Linux)
 	PARLOR_LARGE_KEYS=$(or $(KEYS),10000000) go test ./cmd/parlor -run 'TestLargeFigures$$' -count=1 -timeout 3h -v
 
@@ -117,5 +120,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls expiry large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
+.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

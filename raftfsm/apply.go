@@ -195,6 +195,9 @@ func (x *run) commands(first int, req *command.Request, result *command.Result) 
 	x.db = req.DB
 	begun, selects := x.savepoint(), req.Selects
 	for i, args := range req.Commands {
+		x.tx.LoadAhead(i, len(req.Commands), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted {
+			return wants(wanted, x.fsm.cfg.Table, x.db, req.Commands[i], x.request != 0)
+		})
 		for len(selects) > 0 && selects[0].Before <= i {
 			x.db, selects = selects[0].DB, selects[1:]
 		}
@@ -270,13 +273,7 @@ func (x *run) watchesHold(watches []command.Watch) (hold bool) {
 	if len(watches) == 0 {
 		return true
 	}
-	x.purse.pay(x.tx, false, func() {
-		hold = !slices.ContainsFunc(watches, func(w command.Watch) bool {
-			x.tx.NextKey()
-			x.tx.Select(w.DB)
-			return x.tx.Revision(w.Key) != w.Revision
-		})
-	})
+	x.purse.pay(x.tx, false, func() { hold = command.Unchanged(x.tx, watches) })
 	return hold
 }
 

@@ -39,13 +39,19 @@ func (w *window) load(n int, table *command.Table, tx *keyspace.Tx) {
 	wanted := make([]keyspace.Wanted, 0, n)
 	for i := range w.items[:n] {
 		r := &w.items[i].Request
-		for _, args := range r.Commands {
-			if spec := table.Find(args[0]); spec != nil && spec.Is(command.Write) {
-				wanted = spec.Wants(wanted, r.DB, args)
-			}
+		for _, args := range r.Commands[:min(len(r.Commands), windowCommands)] { // the rest when it comes to them
+			wanted = wants(wanted, table, r.DB, args, false)
 		}
 	}
 	tx.Load(wanted)
+}
+
+// wants appends what a command will ask for; if it is a read, only where reads are carried out.
+func wants(wanted []keyspace.Wanted, table *command.Table, db uint8, args [][]byte, reads bool) []keyspace.Wanted {
+	if spec := table.Find(args[0]); spec != nil && (reads || spec.Is(command.Write)) {
+		return spec.Wants(wanted, db, args)
+	}
+	return wanted
 }
 
 // forget lets go of the first n items' commands. What stood in a place that few entries

@@ -495,11 +495,16 @@ func (r *run) readLong(items []item) error {
 func load(tx *keyspace.Tx, items []item) {
 	var wanted []keyspace.Wanted
 	for i := range items {
-		if it := &items[i]; it.entry != nil {
-			wanted = it.entry.spec.Wants(wanted, it.db, it.args)
-		}
+		wanted = items[i].wants(wanted)
 	}
 	tx.Load(wanted)
+}
+
+func (it *item) wants(wanted []keyspace.Wanted) []keyspace.Wanted {
+	if it.entry == nil {
+		return wanted
+	}
+	return it.entry.spec.Wants(wanted, it.db, it.args)
 }
 
 // read runs one read command, which counts from began on, and tells when it

@@ -155,7 +155,8 @@ func (s *session) watch(args [][]byte) (command.Reply, error) {
 	err := look(func(tx *keyspace.Tx) error {
 		db := s.dbIndex()
 		tx.Select(db)
-		for _, key := range args[1:] {
+		for i, key := range args[1:] {
+			tx.LoadKeys(i, keyspace.Each(args[1:]))
 			s.tx.watch(db, key, tx)
 		}
 		return nil
@@ -432,16 +433,14 @@ func (s *session) execReads(tx *transaction) error {
 
 // readTogether reads all that was queued, and tells what each command has found.
 func (s *session) readTogether(view *keyspace.Tx, tx *transaction) (found []keyspace.Tally, err error) {
-	for _, w := range tx.watches {
-		view.Select(w.DB)
-		if view.Revision(w.Key) != w.Revision {
-			return nil, errWatchConflict
-		}
+	if !command.Unchanged(view, tx.watches) {
+		return nil, errWatchConflict
 	}
 	found = make([]keyspace.Tally, len(tx.queue))
 	began := s.server.stopwatch()
 	size := 0
 	for i := range tx.queue {
+		view.LoadAhead(i, len(tx.queue), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted { return tx.queue[i].wants(wanted) })
 		it := &tx.queue[i]
 		switch {
 		case it.entry.local != nil:

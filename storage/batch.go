@@ -114,11 +114,16 @@ func validRow(key, value []byte) row {
 }
 
 // Delete implements Writer.
-func (b *Batch) Delete(key []byte) {
+func (b *Batch) Delete(key []byte) { b.put(tombstone(key), false) }
+
+// Remove implements Writer.
+func (b *Batch) Remove(key []byte) { b.put(tombstone(key), true) }
+
+func tombstone(key []byte) row {
 	if len(key) == 0 || len(key) > MaxKey {
 		panic("storage: key outside of its limits")
 	}
-	b.put(row{key: key}, false)
+	return row{key: key}
 }
 
 // Change implements Writer.
@@ -147,7 +152,8 @@ func (b *Batch) Change(rows []Row) {
 // was undone or not. It is the same on every node.
 func (b *Batch) Given() int64 { return b.given }
 
-func (b *Batch) put(r row, inserted bool) {
+// put is told whether the caller is sure that there is one row more then, or one less.
+func (b *Batch) put(r row, sure bool) {
 	b.given += int64(len(r.key) + len(r.value))
 	if r.value != nil {
 		b.db.gaps.cut(r.key)
@@ -157,11 +163,11 @@ func (b *Batch) put(r row, inserted bool) {
 	if r.value == nil && b.db.active.alone(r.key) {
 		former, replaced = b.db.active.remove(r.key, true)
 	} else {
-		former, replaced = b.db.active.put(r, inserted)
+		former, replaced = b.db.active.put(r, sure && r.value != nil)
 	}
 	u := undo{key: r.key, former: former, replaced: replaced}
 	if b.db.counts.concern[r.key[0]] && b.db.counts.concerns(r.key) {
-		by := b.db.difference(r, former, replaced)
+		by := b.db.difference(r, former, replaced, sure)
 		b.db.counts.note(r.key, by)
 		u.rows = int8(by)
 	}

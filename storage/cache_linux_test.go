@@ -362,6 +362,24 @@ func TestTheDiskIsWaitedForOnceForManyPages(t *testing.T) {
 	}
 }
 
+// A new score in a sorted set of which ranks are asked.
+func TestCountsNeedNoDiskForRowsThatAreKnownToComeOrGo(t *testing.T) {
+	c := newColdTable(t, evenRows(1000, 100))
+	for range 2 {
+		c.walk(t, func(s *Snapshot) { s.Before([]byte("k"), []byte(numbered(500))) })
+	}
+	c.forget()
+	before := c.Stats().DiskWaits
+	c.batch(func(b *Batch) {
+		b.Remove([]byte(numbered(100)))
+		b.Insert([]byte(numbered(900)+"+"), nil)
+		waits := c.Stats().DiskWaits - before
+		if n, ok := b.Before([]byte("k"), []byte(numbered(500))); waits > 0 || !ok || n != 499 {
+			t.Errorf("%d waits; %d rows before the middle, known: %v", waits, n, ok)
+		}
+	})
+}
+
 // Disks are sold by the requests that they take in a second.
 func TestAWalkAsksForLeavesOfSeveralPagesTogether(t *testing.T) {
 	const n = 4000

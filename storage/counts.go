@@ -509,13 +509,14 @@ func (db *DB) existed(key, former []byte, replaced bool) bool {
 	return value != nil
 }
 
-// difference is what a row that was put there has changed of the number of rows.
-func (db *DB) difference(r row, former []byte, replaced bool) int64 {
-	switch was := db.existed(r.key, former, replaced); {
-	case was && r.value == nil:
-		return -1
-	case !was && r.value != nil:
+// difference is what a row that was put there has changed of the number of rows. If its writer is sure that
+// it has, nobody need look into the data file.
+func (db *DB) difference(r row, former []byte, replaced, sure bool) int64 {
+	switch is := r.value != nil; {
+	case !sure && is == db.existed(r.key, former, replaced):
+		return 0
+	case is:
 		return 1
 	}
-	return 0
+	return -1
 }

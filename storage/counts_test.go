@@ -53,9 +53,15 @@ func TestCountsAreWhatAWalkFinds(t *testing.T) {
 		write := func(rows int) {
 			b := db.Begin()
 			for range rows {
-				if k := key(); rnd.IntN(5) < 3 {
+				k, sets, says := key(), rnd.IntN(5) < 3, rnd.IntN(2) == 0
+				switch _, had := b.Get(k); {
+				case sets && says && !had:
+					b.Insert(k, []byte("v"))
+				case sets:
 					b.Set(k, []byte("v"))
-				} else {
+				case says && had:
+					b.Remove(k)
+				default:
 					b.Delete(k)
 				}
 			}

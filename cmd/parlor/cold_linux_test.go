@@ -11,7 +11,7 @@ import (
 )
 
 // A node comes back on a machine that has nothing of its table in memory, and reads it unasked. Then the system
-// takes it away again. Clients get what they have stored, and for a pipeline the disk is not waited for key by key.
+// takes it away again. Clients get what they have stored, and for a pipeline or a transaction the disk is not waited for key by key.
 func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 	t.Parallel()
 	const keys, apart, pipeline = 12_000, 200, 28 // a leaf each
@@ -60,6 +60,14 @@ func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 		waits := gauges(t.Context(), m)["parlor_table_disk_waits_total"] - before
 		if waits == 0 || waits > pipeline/2 {
 			t.Errorf("the disk was waited for %v times for %d of %s", waits, pipeline, tc.command(0)[0])
+		}
+	}
+	for step, line := range []string{"MULTI ; GET # ; EXEC", "MULTI ; INCR n ; GET # ; EXEC", "WATCH | #"} {
+		const some = keys / apart
+		before := gauges(t.Context(), m)["parlor_table_disk_waits_total"]
+		c.doEach(t, line, some, func(n int) string { return name(n*apart + 30*step) })
+		if waits := gauges(t.Context(), m)["parlor_table_disk_waits_total"] - before; waits == 0 || waits > some/4 {
+			t.Errorf("the disk was waited for %v times for %d keys of %s", waits, some, line)
 		}
 	}
 }

@@ -26,6 +26,21 @@ type Watch struct {
 	Revision uint64
 }
 
+// Unchanged says whether all watches hold. It leaves any database selected.
+func Unchanged(tx *keyspace.Tx, watches []Watch) bool {
+	for i, w := range watches {
+		tx.LoadAhead(i, len(watches), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted {
+			return append(wanted, keyspace.Wanted{DB: watches[i].DB, Key: watches[i].Key})
+		})
+		tx.NextKey()
+		tx.Select(w.DB)
+		if tx.Revision(w.Key) != w.Revision {
+			return false
+		}
+	}
+	return true
+}
+
 // Request is what is proposed as one unit: its commands run one after another
 // with nothing between them. A command that fails does not stop the others
 // (as in MULTI). If a Watch does not hold, none runs; nor if there is no memory for all (BudgetOf).

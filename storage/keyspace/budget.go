@@ -173,7 +173,8 @@ func (t *Tx) setRow(key, value []byte, had bool) {
 	}
 }
 
+// deleteRow is for a row that is there.
 func (t *Tx) deleteRow(key []byte) {
 	t.spend(rowCost + int64(len(key)))
-	t.w.Delete(key)
+	t.w.Remove(key)
 }

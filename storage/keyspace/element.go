@@ -69,14 +69,17 @@ func (t *Tx) scanRows(prefix []byte, cursor uint64, count int, fn func(element, 
 	return next
 }
 
+// drawnByRank is how many rows are few for randomRow.
+const drawnByRank = 256
+
 // randomRow gives one of the n rows that have a prefix and then a place: by
 // rank if they are few, else one of those that follow a random place.
 func (t *Tx) randomRow(prefix []byte, n int64, r *rand.Rand) (element, value []byte) {
 	from, skip := prefix, int64(0)
-	if n <= 256 {
+	if n <= drawnByRank {
 		skip = r.Int64N(n)
 	} else {
-		from = appendPlace(prefix[:len(prefix):len(prefix)], r.Uint64()>>16)
+		from = drawnRow(prefix, r.Uint64())
 		skip = r.Int64N(16)
 	}
 	visit := func(k, v []byte) bool {
@@ -89,4 +92,9 @@ func (t *Tx) randomRow(prefix []byte, n int64, r *rand.Rand) (element, value []b
 		t.ascendRows(prefix, storage.EndOf(prefix), visit)
 	}
 	return element, value
+}
+
+// drawnRow is where a random number points among rows that have a prefix and then a place.
+func drawnRow(prefix []byte, random uint64) []byte {
+	return appendPlace(prefix[:len(prefix):len(prefix)], random>>16)
 }

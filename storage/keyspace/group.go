@@ -402,7 +402,8 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 			ids = append(ids, readStreamID(k[len(k)-16:]))
 			return len(ids) < 128
 		})
-		for _, id := range ids {
+		for i, id := range ids {
+			g.LoadPending(i, ids)
 			p, ok := g.Lookup(id)
 			if !ok {
 				panic("keyspace: a consumer's pending entry is not pending in its group")
@@ -451,6 +452,31 @@ func (g *StreamGroup) Entry(id StreamID) (fields [][]byte, ok bool) {
 		return nil, false
 	}
 	return decodeFields(v), true
+}
+
+// LoadPending is Tx.LoadAhead where each step is a Lookup or an Ack.
+func (g *StreamGroup) LoadPending(i int, ids []StreamID) {
+	g.t.loadAhead(i, len(ids), func(rows [][]byte, i int) [][]byte { return append(rows, g.pendingRow(nil, ids[i])) })
+}
+
+// LoadEntries is Tx.LoadAhead where each step asks for an Entry, and whether it is pending.
+func (g *StreamGroup) LoadEntries(i, n int, id func(i int) StreamID) {
+	g.t.loadAhead(i, n, func(rows [][]byte, i int) [][]byte {
+		return append(rows, entryRow(nil, g.o.id, id(i)), g.pendingRow(nil, id(i)))
+	})
+}
+
+// LoadFirstEntries is Tx.Load for the first n entries that are pending from an id on, MostWanted at most.
+func (g *StreamGroup) LoadFirstEntries(from StreamID, n int64) {
+	if !g.t.Cold() {
+		return
+	}
+	var rows [][]byte
+	g.t.rows.Ascend(g.pendingRow(nil, from), storage.EndOf(g.row(nil, kindPending)), func(k, _ []byte) bool {
+		rows = append(rows, entryRow(nil, g.o.id, readStreamID(k[len(k)-16:])))
+		return int64(len(rows)) < min(n, MostWanted)
+	})
+	g.t.loadRows(rows)
 }
 
 // Close writes what was changed.

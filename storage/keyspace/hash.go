@@ -122,6 +122,7 @@ func (t *Tx) hsetAll(key []byte, pairs [][]byte, at int64) (created int64, err e
 		}
 	}
 	for i := 0; i+1 < len(pairs); i += 2 {
+		t.loadElements(i/2, o, EachPair(pairs))
 		isNew, err := t.hset(o, pairs[i], pairs[i+1], at)
 		if err != nil {
 			return 0, err
@@ -220,7 +221,8 @@ func (t *Tx) HDelAll(key []byte, fields [][]byte) (removed int64, err error) {
 	if err != nil || o.typ == None {
 		return 0, err
 	}
-	for _, f := range fields {
+	for i, f := range fields {
+		t.loadElements(i, o, Each(fields))
 		if t.hdel(o, f) {
 			removed++
 		}
@@ -387,7 +389,7 @@ func (t *Tx) HScan(key []byte, cursor uint64, count int, fn func(field, value []
 			}
 		}
 	}
-	return t.scanRows(appendID(nil, rowHash, o.id), cursor, count, fn), nil
+	return t.scanRows(o.placedRows(), cursor, count, fn), nil
 }
 
 // HRandom gives a field at random; ok is false if there is no such key.
@@ -401,7 +403,7 @@ func (t *Tx) HRandom(key []byte, r *rand.Rand) (field, value []byte, ok bool, er
 		return field, value, true, nil
 	}
 	if o.apart {
-		field, value = t.randomRow(appendID(nil, rowHash, o.id), o.count, r)
+		field, value = t.randomRow(o.placedRows(), o.count, r)
 		return field, value, true, nil
 	}
 	rest := o.body

@@ -254,8 +254,8 @@ func (t *Tx) sweepFields(o *object, limit int) (done int) {
 			gone = append(gone, bytes.Clone(field))
 			return true
 		})
-		rows := func(f []byte) [][]byte { return [][]byte{timeOfRow(nil, o.id, f), elementRow(nil, rowHash, o.id, f)} }
-		for f := range t.loading(gone, rows) {
+		for i, f := range gone {
+			t.loadElements(i, o, Each(gone))
 			t.setTime(o, f, 0)
 			t.dropElement(o, rowHash, f)
 		}
@@ -317,6 +317,7 @@ func (t *Tx) HExpire(key []byte, fields [][]byte, choose func(at int64) (int64, 
 	}
 	changed := false
 	for i, f := range fields {
+		t.loadElements(i, o, Each(fields))
 		at, ok := t.fieldTime(o, f)
 		if !ok {
 			continue

@@ -3,34 +3,12 @@ package keyspace_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
 )
-
-// coldRows count how often the disk would be waited for if each row had a page of its own.
-type coldRows struct {
-	*keyspacetest.Rows
-	inMemory map[string]bool
-	waits    int
-}
-
-func (c *coldRows) Cold() bool { return true }
-
-func (c *coldRows) Load(keys [][]byte) {
-	c.waits++
-	for _, key := range keys {
-		c.inMemory[string(key)] = true
-	}
-}
-
-func (c *coldRows) Get(key []byte) ([]byte, bool) {
-	if !c.inMemory[string(key)] {
-		c.Load([][]byte{key})
-	}
-	return c.Rows.Get(key)
-}
 
 // What expires is what nobody has used for long.
 func TestASweepWaitsForTheDiskOnceForManyRows(t *testing.T) {
@@ -44,9 +22,22 @@ func TestASweepWaitsForTheDiskOnceForManyRows(t *testing.T) {
 		}
 		return err
 	})
-	cold := &coldRows{Rows: &s.Rows, inMemory: map[string]bool{}}
+	cold := s.Rows.OnDisk(1)
 	done := keyspace.NewWriter(cold, 3000, s.Index+1, &s.Hash).Sweep(10 * each)
-	if err := errors.Join(err, s.Verify()); err != nil || done != 2*each || cold.waits > done/20 {
-		t.Errorf("%d keys and fields are removed, with %d waits; %v", done, cold.waits, err)
+	if err := errors.Join(err, s.Verify()); err != nil || done != 2*each || cold.Waits > done/20 {
+		t.Errorf("%d keys and fields are removed, with %d waits; %v", done, cold.Waits, err)
+	}
+}
+
+// SPOP takes the same members on nodes whose program draws no numbers early.
+func TestNumbersThatAreDrawnEarlyAreTheSame(t *testing.T) {
+	tx := keyspace.NewReader(new(keyspacetest.Rows).OnDisk(1), 0)
+	for _, n := range []int64{0, 1, 2, 64, 100} {
+		plain, early := rand.New(rand.NewPCG(1, 2)), tx.Drawing(b("absent"), 1000, n, rand.New(rand.NewPCG(1, 2)))
+		for i := range 300 {
+			if plain.Uint64() != early.Uint64() {
+				t.Fatalf("for %d elements, number %d is another", n, i)
+			}
+		}
 	}
 }

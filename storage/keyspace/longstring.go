@@ -151,7 +151,9 @@ func (t *Tx) cutUp(o *object) error {
 
 // patch changes bytes of a string that is cut up, but not its length.
 func (t *Tx) patch(o *object, at int64, with []byte) {
-	for len(with) > 0 {
+	first, last := at/stringChunk, (at+int64(len(with))-1)/stringChunk
+	for i := 0; len(with) > 0; i++ {
+		t.loadAhead(i, int(last-first+1), func(rows [][]byte, i int) [][]byte { return append(rows, chunkRow(nil, o.id, first+int64(i))) })
 		chunk, from := at/stringChunk, int(at%stringChunk)
 		part := with[:min(len(with), stringChunk-from)]
 		at, with = at+int64(len(part)), with[len(part):]

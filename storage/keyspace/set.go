@@ -27,19 +27,27 @@ func (t *Tx) SAddAll(key []byte, members [][]byte) (added int64, err error) {
 	}
 	o.typ = Set
 	before := o.count
-	done, err := t.layMembers(o, members)
-	if err != nil {
+	if err := t.putMembers(o, members); err != nil {
 		return 0, err
-	}
-	for i := 0; i < len(members) && !done; i++ {
-		if err := t.sadd(o, members[i]); err != nil {
-			return 0, err
-		}
 	}
 	if o.count != before {
 		t.save(o)
 	}
 	return o.count - before, nil
+}
+
+// putMembers adds members without saving the set.
+func (t *Tx) putMembers(o *object, members [][]byte) error {
+	if done, err := t.layMembers(o, members); done || err != nil {
+		return err
+	}
+	for i, m := range members {
+		t.loadElements(i, o, Each(members))
+		if err := t.sadd(o, m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *Tx) sadd(o *object, member []byte) error {
@@ -101,7 +109,8 @@ func (t *Tx) SRemAll(key []byte, members [][]byte) (removed int64, err error) {
 	if o.most(len(members)) {
 		return t.keepMembers(o, members)
 	}
-	for _, m := range members {
+	for i, m := range members {
+		t.loadElements(i, o, Each(members))
 		if t.srem(o, m) {
 			removed++
 		}
@@ -131,11 +140,7 @@ func (t *Tx) keepMembers(o *object, gone [][]byte) (removed int64, err error) {
 	}
 	t.discard(o)
 	o.forgetRows()
-	done, err := t.layMembers(o, stay)
-	for i := 0; i < len(stay) && !done && err == nil; i++ {
-		err = t.sadd(o, stay[i])
-	}
-	if err != nil {
+	if err := t.putMembers(o, stay); err != nil {
 		return 0, err
 	}
 	t.save(o)
@@ -211,7 +216,7 @@ func (t *Tx) SScan(key []byte, cursor uint64, count int, fn func(member []byte))
 	if !o.apart {
 		return 0, t.SEach(key, func(m []byte) bool { fn(m); return true })
 	}
-	return t.scanRows(appendID(nil, rowSet, o.id), cursor, count, func(m, _ []byte) { fn(m) }), nil
+	return t.scanRows(o.placedRows(), cursor, count, func(m, _ []byte) { fn(m) }), nil
 }
 
 // SRandom gives a member at random; ok is false if there is no such key.
@@ -221,7 +226,7 @@ func (t *Tx) SRandom(key []byte, r *rand.Rand) (member []byte, ok bool, err erro
 		return nil, false, err
 	}
 	if o.apart {
-		member, _ = t.randomRow(appendID(nil, rowSet, o.id), o.count, r)
+		member, _ = t.randomRow(o.placedRows(), o.count, r)
 		return member, true, nil
 	}
 	rest := o.body

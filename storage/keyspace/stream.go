@@ -270,7 +270,8 @@ func (t *Tx) XDelAll(key []byte, ids []StreamID) (removed int64, err error) {
 		return 0, err
 	}
 	lost := false
-	for _, id := range ids {
+	for i, id := range ids {
+		t.loadAhead(i, len(ids), func(rows [][]byte, i int) [][]byte { return append(rows, entryRow(nil, o.id, ids[i])) })
 		t.buf = entryRow(t.buf[:0], o.id, id)
 		old, had := t.getRow(t.buf)
 		if !had {

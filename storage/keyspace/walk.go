@@ -62,8 +62,11 @@ func (t *Tx) Sweep(limit int) (done int) {
 			if t.rows.Room(slot).Keys == 0 {
 				continue
 			}
-			rows := func(key []byte) [][]byte { return [][]byte{append(t.roomPrefix(nil, rowMeta, slot), key...)} }
-			for key := range t.loading(t.dueKeys(first, slot, limit-done), rows) {
+			due := t.dueKeys(first, slot, limit-done)
+			for i, key := range due {
+				t.LoadAhead(i, len(due), func(wanted []Wanted, i int) []Wanted {
+					return append(wanted, Wanted{DB: databaseOf(slot), Key: due[i]})
+				})
 				o := t.loadIn(slot, key)
 				switch {
 				case first == rowExpiry || t.expired(o):
@@ -262,7 +265,7 @@ func (t *Tx) randomIn(slot int, r *rand.Rand, accept func(key []byte) bool) (key
 		}
 		return tries < 10_000
 	}
-	start := appendPlace(prefix[:len(prefix):len(prefix)], r.Uint64()>>16)
+	start := drawnRow(prefix, r.Uint64())
 	t.ascendRows(start, storage.EndOf(prefix), visit)
 	if !ok && tries < 10_000 {
 		t.ascendRows(prefix, start, visit)

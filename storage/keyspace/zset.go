@@ -72,7 +72,8 @@ func (t *Tx) putScored(o *object, members []Scored) (changed bool, err error) {
 	if done, err := t.layScored(o, members); done || err != nil {
 		return done, err
 	}
-	for _, m := range members {
+	for i, m := range members {
+		t.loadAhead(i, len(members), func(rows [][]byte, i int) [][]byte { return t.elementRows(rows, o, members[i].Member) })
 		m.Score = unsigned(m.Score) // not -0
 		c, err := t.zadd(o, m)
 		if err != nil {
@@ -182,7 +183,8 @@ func (t *Tx) ZRemAll(key []byte, members [][]byte) (removed int64, err error) {
 	if o.most(len(members)) {
 		return t.keepScored(o, members)
 	}
-	for _, m := range members {
+	for i, m := range members {
+		t.loadElements(i, o, Each(members))
 		if t.zrem(o, m) {
 			removed++
 		}
@@ -528,8 +530,7 @@ func (t *Tx) ZScan(key []byte, cursor uint64, count int, fn func(member []byte, 
 		walkBody(o.body, nil, nil, false, func(m []byte, s float64) bool { fn(m, s); return true })
 		return 0, nil
 	}
-	prefix := append(appendID(nil, rowZSet, o.id), '0')
-	return t.scanRows(prefix, cursor, count, func(m, v []byte) { fn(m, readScore(v)) }), nil
+	return t.scanRows(o.placedRows(), cursor, count, func(m, v []byte) { fn(m, readScore(v)) }), nil
 }
 
 // ZRandom gives a member at random; ok is false if there is no such key.
@@ -539,7 +540,7 @@ func (t *Tx) ZRandom(key []byte, r *rand.Rand) (member []byte, score float64, ok
 		return nil, 0, false, err
 	}
 	if o.apart {
-		member, v := t.randomRow(append(appendID(nil, rowZSet, o.id), '0'), o.count, r)
+		member, v := t.randomRow(o.placedRows(), o.count, r)
 		return member, readScore(v), true, nil
 	}
 	var s Scored

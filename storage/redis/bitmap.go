@@ -290,6 +290,7 @@ func bitop(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	var out []byte
 	for i, key := range args[3:] {
+		c.LoadKeys(i, keyspace.Each(args[3:]))
 		c.NextKey()
 		v, _, err := c.Get(key) // one after the other: together they may be more than there is memory
 		if err != nil {

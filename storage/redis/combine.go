@@ -182,7 +182,7 @@ next:
 	for m := first.head(); m != nil; m = first.next() {
 		found := keyspace.Scored{Member: m.Member, Score: first.weighted(m.Score)}
 		for _, w := range others {
-			score, has := w.find(m)
+			score, has := w.find(first)
 			if !has {
 				continue next
 			}
@@ -212,7 +212,7 @@ next:
 			continue
 		}
 		for _, w := range asked {
-			if _, has := w.find(m); has {
+			if _, has := w.find(first); has {
 				continue next
 			}
 		}

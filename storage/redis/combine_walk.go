@@ -35,6 +35,10 @@ type walk struct {
 	step    int    // how many there are at a time, about
 	cursor  uint64 // where to go on
 	ended   bool   // nothing comes behind the members
+
+	passed int // members, by next
+	finds  int // how often it was asked
+	loaded int // up to which of the members that it may be asked for
 }
 
 const (
@@ -83,6 +87,7 @@ func (w *walk) head() *placed {
 // next goes on by one.
 func (w *walk) next() *placed {
 	w.at++
+	w.passed++
 	return w.head()
 }
 
@@ -103,16 +108,30 @@ func (w *walk) read() {
 	}
 }
 
-// find gives the score of a member. Those that are asked for must come in scan order,
-// unless the operand is asked for each.
-func (w *walk) find(m *placed) (score float64, has bool) {
+// find gives the score of the member at which the leading walk is.
+func (w *walk) find(leader *walk) (score float64, has bool) {
+	m := leader.head()
 	if w.asked {
+		w.loadAhead(leader)
 		return w.score(w.c, m.Member)
 	}
 	if w.reach(m); w.at == len(w.members) || w.members[w.at].compare(m) != 0 {
 		return 0, false
 	}
 	return w.members[w.at].Score, true
+}
+
+// loadAhead waits for the disk once for the leader's next members, unless most are settled before this operand is asked.
+func (w *walk) loadAhead(leader *walk) {
+	if w.finds++; leader.passed < w.loaded || 2*w.finds <= leader.passed || w.size <= fewMembers || !w.c.Cold() {
+		return
+	}
+	wanted := keyspace.Wanted{DB: w.c.DB(), Key: w.key}
+	for _, m := range leader.members[leader.at:min(leader.at+keyspace.LoadedTogether, len(leader.members))] {
+		wanted.Elements = append(wanted.Elements, m.Member)
+	}
+	w.loaded = leader.passed + len(wanted.Elements)
+	w.c.Load([]keyspace.Wanted{wanted})
 }
 
 // reach goes on to a member, or where it would be.

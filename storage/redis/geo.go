@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func geoCommands() []entry {
@@ -88,7 +89,8 @@ func eachPlace(c *command.Call, args [][]byte, absent command.Reply, fn func(p g
 		return command.Reply{}, err
 	}
 	out := make([]command.Reply, 0, len(args)-2)
-	for _, m := range args[2:] {
+	for i, m := range args[2:] {
+		c.LoadElements(i, args[1], keyspace.Each(args[2:]))
 		score, ok, err := c.ZScore(args[1], m)
 		if err != nil {
 			return command.Reply{}, err

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"math"
+	"math/rand/v2"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -187,8 +188,9 @@ func hrandfield(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, err
 	}
 	items, err := sample(c, n, size, sampler{
-		one: func() ([]byte, []byte, error) {
-			f, v, _, err := c.HRandom(args[1], random(c))
+		key: args[1],
+		one: func(r *rand.Rand) ([]byte, []byte, error) {
+			f, v, _, err := c.HRandom(args[1], r)
 			if !with {
 				v = nil
 			}
@@ -202,7 +204,6 @@ func hrandfield(c *command.Call, args [][]byte) (command.Reply, error) {
 				return fn(f, v)
 			})
 		},
-		shuffle: random(c).Shuffle,
 	})
 	return pairsOrFirsts(items, with, err)
 }

@@ -140,6 +140,7 @@ func httl(unit int64, relative bool) handler {
 		}
 		out := make([]command.Reply, len(fields))
 		for i, f := range fields {
+			c.LoadElements(i, args[1], keyspace.Each(fields))
 			at, ok, err := c.HExpireAt(args[1], f)
 			switch {
 			case err != nil:
@@ -235,7 +236,8 @@ func parseFieldOptions(c *command.Call, name string, args [][]byte, stay string,
 // valuesOf answers the values of fields.
 func valuesOf(c *command.Call, key []byte, fields [][]byte) (command.Reply, error) {
 	out := command.NewList(len(fields))
-	for _, f := range fields {
+	for i, f := range fields {
+		c.LoadElements(i, key, keyspace.Each(fields))
 		v, ok, err := c.HGet(key, f)
 		if err != nil {
 			return command.Reply{}, err
@@ -270,6 +272,7 @@ func hsetex(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, err
 	}
 	for i := 0; i < len(o.rest) && (o.fnx || o.fxx); i += 2 {
+		c.LoadElements(i/2, key, keyspace.EachPair(o.rest))
 		_, has, err := c.HGet(key, o.rest[i])
 		if err != nil {
 			return command.Reply{}, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func hyperloglogCommands() []entry {
@@ -407,7 +408,8 @@ func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
 // countUnion is PFCOUNT of several keys.
 func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
-	for _, key := range keys {
+	for i, key := range keys {
+		c.LoadKeys(i, keyspace.Each(keys))
 		c.NextKey()
 		h, err := readHLL(c, key)
 		if err != nil {
@@ -433,6 +435,7 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 	c.Work(len(all) / stepsOfARow)
 	out, dense := newHLL(), false
 	for i, key := range args[1:] {
+		c.LoadKeys(i, keyspace.Each(args[1:]))
 		c.NextKey()
 		h, err := readHLL(c, key)
 		if err != nil {

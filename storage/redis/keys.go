@@ -46,7 +46,8 @@ func serverCommands() []entry {
 
 func del(c *command.Call, args [][]byte) (command.Reply, error) {
 	n := int64(0)
-	for _, key := range args[1:] {
+	for i, key := range args[1:] {
+		c.LoadKeys(i, keyspace.Each(args[1:]))
 		if c.Delete(key) {
 			n++
 		}
@@ -56,7 +57,8 @@ func del(c *command.Call, args [][]byte) (command.Reply, error) {
 
 func exists(c *command.Call, args [][]byte) (command.Reply, error) {
 	n := int64(0)
-	for _, key := range args[1:] {
+	for i, key := range args[1:] {
+		c.LoadKeys(i, keyspace.Each(args[1:]))
 		c.NextKey()
 		if c.Type(key) != keyspace.None {
 			n++
@@ -306,12 +308,16 @@ func scan(c *command.Call, args [][]byte) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
-	keys, next := c.Scan(cursor, o.count, func(key []byte) bool {
-		return listed(key, o.pattern) && o.match(c, key) && (o.typeName == "" || o.typeName == c.TypeInPassing(key).String())
-	})
+	keys, next := c.Scan(cursor, o.count, func(key []byte) bool { return listed(key, o.pattern) && o.match(c, key) })
+	if o.typeName == "" {
+		return scanReply(next, pack(keys), nil)
+	}
 	var items command.Pack
-	for _, key := range keys {
-		items.Bulk(key)
+	for i, key := range keys {
+		c.LoadKeys(i, keyspace.Each(keys))
+		if o.typeName == c.TypeInPassing(key).String() {
+			items.Bulk(key)
+		}
 	}
 	return scanReply(next, &items, nil)
 }

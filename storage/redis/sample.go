@@ -1,15 +1,19 @@
 package redis
 
-import "github.com/parlorchat/parlor/storage/command"
+import (
+	"math/rand/v2"
+
+	"github.com/parlorchat/parlor/storage/command"
+)
 
 // item is a field and its value, or a member and its score.
 type item struct{ a, b []byte }
 
 // sampler is a collection to choose from.
 type sampler struct {
-	one     func() (a, b []byte, err error)
-	all     func(fn func(a, b []byte) bool) error
-	shuffle func(n int, swap func(i, j int))
+	key []byte
+	one func(r *rand.Rand) (a, b []byte, err error)
+	all func(fn func(a, b []byte) bool) error
 }
 
 // sample chooses n different items, or all, in their order, if there are no
@@ -19,13 +23,13 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 		return nil, nil
 	}
 	if n < 0 {
-		return sampleAgain(c, -n, s)
+		return sampleAgain(c, -n, size, s)
 	}
 	if min(n, size) > mostGathered && !c.MayChange() {
 		return nil, command.ErrReplyTooLarge
 	}
 	if n*3 < size && n <= size {
-		return sampleSome(c, n, s)
+		return sampleSome(c, n, size, s)
 	}
 	var items []item
 	var found gathered
@@ -38,20 +42,21 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 		return nil, err
 	}
 	if n < size {
-		s.shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })
+		random(c).Shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })
 	}
 	return items[:min(n, int64(len(items)))], nil
 }
 
-func sampleAgain(c *command.Call, n int64, s sampler) ([]item, error) {
+func sampleAgain(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	if n > maxAgain {
 		return nil, errTooRandom
 	}
 	c.Work(int(n)) // before the memory is taken
 	items, bytes := make([]item, 0, n), 0
+	r := c.Drawing(s.key, size, n, random(c))
 	for range n {
 		c.Work(1) // a small collection has no rows of its own
-		a, b, err := s.one()
+		a, b, err := s.one(r)
 		if err != nil {
 			return nil, err
 		}
@@ -64,13 +69,14 @@ func sampleAgain(c *command.Call, n int64, s sampler) ([]item, error) {
 }
 
 // sampleSome draws until there are n different items, of many.
-func sampleSome(c *command.Call, n int64, s sampler) ([]item, error) {
+func sampleSome(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	c.Hold(2*n, 0)
 	items := make([]item, 0, n)
 	seen := make(map[string]struct{}, n)
 	var found gathered
+	r := c.Drawing(s.key, size, n, random(c))
 	for int64(len(items)) < n {
-		a, b, err := s.one()
+		a, b, err := s.one(r)
 		if err != nil {
 			return nil, err
 		}

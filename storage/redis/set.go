@@ -2,6 +2,7 @@ package redis
 
 import (
 	"math"
+	"math/rand/v2"
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -60,7 +61,8 @@ func sismember(c *command.Call, args [][]byte) (command.Reply, error) {
 
 func smismember(c *command.Call, args [][]byte) (command.Reply, error) {
 	out := make([]command.Reply, 0, len(args)-2)
-	for _, m := range args[2:] {
+	for i, m := range args[2:] {
+		c.LoadElements(i, args[1], keyspace.Each(args[2:]))
 		has, err := c.SHas(args[1], m)
 		if err != nil {
 			return command.Reply{}, err
@@ -131,14 +133,14 @@ func sampleSet(c *command.Call, key []byte, n int64) ([]item, error) {
 		return nil, err
 	}
 	return sample(c, n, size, sampler{
-		one: func() ([]byte, []byte, error) {
-			m, _, err := c.SRandom(key, random(c))
+		key: key,
+		one: func(r *rand.Rand) ([]byte, []byte, error) {
+			m, _, err := c.SRandom(key, r)
 			return m, nil, err
 		},
 		all: func(fn func(a, b []byte) bool) error {
 			return c.SEach(key, func(m []byte) bool { return fn(m, nil) })
 		},
-		shuffle: random(c).Shuffle,
 	})
 }
 
@@ -179,6 +181,7 @@ func sscan(c *command.Call, args [][]byte) (command.Reply, error) {
 func setOperands(c *command.Call, keys [][]byte) ([]operand, error) {
 	ops := make([]operand, len(keys))
 	for i, key := range keys {
+		c.LoadKeys(i, keyspace.Each(keys))
 		n, err := c.SLen(key)
 		if err != nil {
 			return nil, err

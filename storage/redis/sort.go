@@ -74,18 +74,8 @@ func lookUp(c *command.Call, pattern, element []byte) (value []byte, ok bool) {
 	if string(pattern) == "#" {
 		return element, true
 	}
-	before, behind, ok := bytes.Cut(pattern, []byte("*"))
+	key, field, ok := target(pattern, element)
 	if !ok {
-		return nil, false
-	}
-	var field []byte
-	if len(behind) > 0 {
-		if i := bytes.Index(behind, []byte("->")); i >= 0 && i+2 < len(behind) {
-			behind, field = behind[:i], behind[i+2:]
-		}
-	}
-	key := slices.Concat(before, element, behind)
-	if IsHidden(key) {
 		return nil, false
 	}
 	c.NextKey()
@@ -96,6 +86,38 @@ func lookUp(c *command.Call, pattern, element []byte) (value []byte, ok bool) {
 		value, ok, err = c.Get(key)
 	}
 	return value, ok && err == nil
+}
+
+// target is where lookUp looks, if anywhere; field is nil for a string.
+func target(pattern, element []byte) (key, field []byte, ok bool) {
+	before, behind, ok := bytes.Cut(pattern, []byte("*"))
+	if !ok {
+		return nil, nil, false
+	}
+	if i := bytes.Index(behind, []byte("->")); i >= 0 && i+2 < len(behind) {
+		behind, field = behind[:i], behind[i+2:]
+	}
+	key = slices.Concat(before, element, behind)
+	return key, field, !IsHidden(key)
+}
+
+// loadTargets is keyspace.Tx.LoadAhead for who looks all patterns up for the first element, then for the second.
+func loadTargets(c *command.Call, i int, elements [][]byte, patterns ...[]byte) {
+	c.LoadAhead(i, len(elements)*len(patterns), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted {
+		pattern, element := patterns[i%len(patterns)], elements[i/len(patterns)]
+		if len(pattern)+len(element) > keyspace.MaxKey { // either may have megabytes
+			return wanted
+		}
+		key, field, ok := target(pattern, element)
+		if !ok {
+			return wanted
+		}
+		w := keyspace.Wanted{DB: c.DB(), Key: key}
+		if field != nil {
+			w.Elements = [][]byte{field}
+		}
+		return append(wanted, w)
+	})
 }
 
 // find is lookUp, until it has found too much.
@@ -172,6 +194,7 @@ func (s *sorting) order(c *command.Call, elements [][]byte) error {
 	for i, e := range elements {
 		it := sortItem{element: e, text: e, known: true}
 		if s.by != nil {
+			loadTargets(c, i, elements, s.by)
 			var err error
 			if it.text, it.known, err = s.find(c, s.by, e); err != nil {
 				return err
@@ -279,6 +302,7 @@ func (s *sorting) answer(c *command.Call, elements [][]byte) (command.Reply, err
 	out := make([]command.Reply, 0, len(elements)*len(s.get))
 	for _, e := range elements {
 		for _, pattern := range s.get {
+			loadTargets(c, len(out), elements, s.get...)
 			v, ok, err := s.find(c, pattern, e)
 			if err != nil {
 				return command.Reply{}, err

@@ -181,7 +181,8 @@ func xack(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, err
 	}
 	n := int64(0)
-	for _, id := range ids {
+	for i, id := range ids {
+		g.LoadPending(i, ids)
 		if g.Ack(id) {
 			n++
 		}
@@ -371,7 +372,8 @@ func xclaim(c *command.Call, args [][]byte) (command.Reply, error) {
 	}
 	name := args[3]
 	var out command.List
-	for _, id := range cl.ids {
+	for i, id := range cl.ids {
+		g.LoadEntries(i, len(cl.ids), func(i int) keyspace.StreamID { return cl.ids[i] })
 		fields, exists := g.Entry(id)
 		if !exists {
 			g.Ack(id) // nobody can have it any more
@@ -490,6 +492,7 @@ func xautoclaim(c *command.Call, args [][]byte) (command.Reply, error) {
 // enough or no longer exist, out of ten times as many; and where to go on.
 func (a *autoclaim) candidates(c *command.Call, g *keyspace.StreamGroup) (out []keyspace.Pending, cursor keyspace.StreamID) {
 	attempts, count, room := a.count*10, a.count, oneServing
+	g.LoadFirstEntries(a.from, a.count)
 	g.EachPending(nil, a.from, keyspace.MaxStreamID, func(p keyspace.Pending) bool {
 		if attempts == 0 || count == 0 || room <= 0 {
 			cursor = p.ID

@@ -243,7 +243,8 @@ func (r *reading) readHistory(c *command.Call, g *keyspace.StreamGroup, after ke
 		return int64(len(pending)) < most
 	})
 	out := []command.Reply{}
-	for _, p := range pending {
+	for i, p := range pending {
+		g.LoadEntries(i, len(pending), func(i int) keyspace.StreamID { return pending[i].ID })
 		fields, ok := g.Entry(p.ID)
 		if ok {
 			out = append(out, entryReply(p.ID, fields))

@@ -219,7 +219,8 @@ func setex(scale int64) handler {
 
 func mget(c *command.Call, args [][]byte) (command.Reply, error) {
 	out := command.NewList(len(args) - 1)
-	for _, key := range args[1:] {
+	for i, key := range args[1:] {
+		c.LoadKeys(i, keyspace.Each(args[1:]))
 		v, ok, err := c.Get(key)
 		if !out.Add(bulkOrNull(v, ok && err == nil)) {
 			break
@@ -237,6 +238,7 @@ func mset(c *command.Call, args [][]byte) (command.Reply, error) {
 
 func setPairs(c *command.Call, pairs [][]byte) error {
 	for i := 0; i < len(pairs); i += 2 {
+		c.LoadKeys(i/2, keyspace.EachPair(pairs))
 		if err := c.Set(pairs[i], pairs[i+1]); err != nil {
 			return err
 		}
@@ -249,6 +251,7 @@ func msetnx(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, command.ErrArity("msetnx")
 	}
 	for i := 1; i < len(args); i += 2 {
+		c.LoadKeys(i/2, keyspace.EachPair(args[1:]))
 		if c.Type(args[i]) != keyspace.None {
 			return command.Int(0), nil
 		}

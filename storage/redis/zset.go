@@ -2,6 +2,7 @@ package redis
 
 import (
 	"math"
+	"math/rand/v2"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -115,7 +116,8 @@ func zaddMembers(c *command.Call, key []byte, o zaddOptions, pairs [][]byte) (co
 	}
 	var added, updated int64
 	reply := command.Null() // of INCR, if a condition holds it back
-	for _, m := range members {
+	for i, m := range members {
+		c.LoadElements(i, key, keyspace.EachPair(pairs[1:]))
 		old, had, err := c.ZScore(key, m.Member)
 		if err != nil {
 			return command.Reply{}, err
@@ -191,7 +193,8 @@ func zscore(c *command.Call, args [][]byte) (command.Reply, error) {
 
 func zmscore(c *command.Call, args [][]byte) (command.Reply, error) {
 	out := make([]command.Reply, 0, len(args)-2)
-	for _, m := range args[2:] {
+	for i, m := range args[2:] {
+		c.LoadElements(i, args[1], keyspace.Each(args[2:]))
 		f, ok, err := c.ZScore(args[1], m)
 		if err != nil {
 			return command.Reply{}, err
@@ -263,8 +266,9 @@ func zrandmember(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, err
 	}
 	items, err := sample(c, n, size, sampler{
-		one: func() ([]byte, []byte, error) {
-			m, score, _, err := c.ZRandom(key, random(c))
+		key: key,
+		one: func(r *rand.Rand) ([]byte, []byte, error) {
+			m, score, _, err := c.ZRandom(key, r)
 			return m, formatScore(score), err
 		},
 		all: func(fn func(a, b []byte) bool) error {
@@ -272,7 +276,6 @@ func zrandmember(c *command.Call, args [][]byte) (command.Reply, error) {
 				return fn(m, formatScore(score))
 			})
 		},
-		shuffle: random(c).Shuffle,
 	})
 	if err != nil || !with {
 		return pairsOrFirsts(items, false, err)

@@ -61,7 +61,8 @@ func readOperands(c *command.Call, args [][]byte, at int) (ops []operand, rest [
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, key := range keys {
+	for i, key := range keys {
+		c.LoadKeys(i, keyspace.Each(keys))
 		o, err := newOperand(c, key)
 		if err != nil {
 			return nil, nil, err

@@ -77,6 +77,14 @@ func (r *Rows) Delete(key []byte) {
 	}
 }
 
+// Remove removes a row. It panics if there is none, which a table would not notice.
+func (r *Rows) Remove(key []byte) {
+	if _, had := r.Get(key); !had {
+		panic(fmt.Sprintf("keyspacetest: row %q is removed, and is not there", key))
+	}
+	r.Delete(key)
+}
+
 // checkKey panics where a table does.
 func checkKey(key []byte) {
 	if len(key) == 0 || len(key) > storage.MaxKey {

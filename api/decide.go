@@ -14,7 +14,7 @@ import (
 )
 
 // siteConfigs holds the compiled config objects of the sites, each as of one
-// config_rev of one epoch: after a restore, revisions are counted again from that of the backup.
+// config_rev of one epoch: only the clock keeps revisions from coming again after a restore.
 type siteConfigs struct {
 	mu    sync.Mutex
 	sites map[string]*siteConfig

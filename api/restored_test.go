@@ -4,10 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
-// backup gives what puts a group of one back to where it is now, in another epoch.
+// backup gives what puts a group of one back to where it is now, in another epoch. Revisions come
+// again then, as where the clock is wrong.
 func (w *world) backup() (restore func()) {
 	g, n := w.group, w.group.members[0]
 	kept := int(n.Applied())
@@ -29,7 +31,21 @@ func (w *world) backup() (restore func()) {
 	}
 }
 
-// The first change after a restore has the revision of the first that was undone.
+func TestATagThatARestoreHasUndoneMatchesNoLaterChange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	alice, restore := w.login("alice"), w.backup()
+	const path = "/v1/config/campaigns/default"
+	tag := alice.do("PUT", path, object{"name": "undone"}).ok().header.Get("ETag")
+	restore()
+	if err := w.group.members[0].replaced(func(tx *keyspace.Tx) error { return core.Renew(tx, "epoch-3") }); err != nil {
+		t.Fatal(err)
+	}
+	later := alice.do("PUT", path, object{"name": "meant"}).ok().header.Get("ETag")
+	alice.with("If-Match", tag).do("PUT", path, object{"name": "in a tab that was open"}).fails(409, "conflict")
+	alice.with("If-Match", later).do("PUT", path, object{"name": "read again"}).ok()
+}
+
 func TestARuleThatARestoreHasUndoneDecidesNoMore(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

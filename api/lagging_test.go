@@ -72,6 +72,30 @@ func TestAChatIsRoutedByAVariableThatAMemberLacks(t *testing.T) {
 	}
 }
 
+func TestAMessageGoesIntoTheNextChatThatAMemberLacks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	w.online("alice")
+	visitor, _ := w.stranger().visit("https://shop.example/")
+	_, first, _ := visitor.request("Ann")
+	w.group.members[1].pause()
+	visitor.do("POST", "/v1/visitor/chat/end", object{}).ok()
+	visitor.request("Ann")
+	visitor.at(1).do("POST", "/v1/visitor/messages", object{"client_id": "1", "text": "One more thing"}).ok()
+	visitor.at(1).do("POST", "/v1/visitor/messages", object{"client_id": "2", "text": "Late", "chat": first.ID}).fails(409, "chat_ended")
+}
+
+func TestAnOfflineFormHasAFieldThatAMemberLacks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	alice := w.login("alice")
+	visitor, _ := w.stranger().visit("https://shop.example/")
+	w.group.members[1].pause()
+	form := object{"fields": []object{{"id": "order", "type": "text", "label": "Your order"}}}
+	alice.do("PUT", "/v1/config/campaigns/default", object{"name": "Orders", "offline": form}).ok()
+	visitor.at(1).do("POST", "/v1/visitor/offline-messages", object{"fields": object{"order": "17"}}).ok()
+}
+
 func TestAnAgentAnswersWhereTheChatIsNotYetHis(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

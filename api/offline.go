@@ -11,7 +11,7 @@ import (
 
 func (s *Server) offlineRoutes() {
 	register(s, endpoint{method: http.MethodPost, path: "/v1/visitor/offline-messages", id: "leaveMessage", tag: "visitor", who: forVisitor,
-		summary: "Leaves a message while nobody is there"}, s.leaveMessage)
+		summary: "Leaves a message while nobody is there", current: true}, s.leaveMessage)
 
 	const tag = "offline"
 	register(s, endpoint{method: http.MethodGet, path: "/v1/offline-messages", id: "listOfflineMessages", tag: tag, who: forAgent,

@@ -342,18 +342,26 @@ func (s *Server) sendVisitorMessage(ctx *fasthttp.RequestCtx, c *call) error {
 
 // visitorSends sends a message into a chat of the visitor's, or into the one
 // that goes on if none is named.
-func (s *Server) visitorSends(ctx context.Context, c *call, chat string, in messageInput) (core.Sent, error) {
+func (s *Server) visitorSends(ctx context.Context, c *call, named string, in messageInput) (core.Sent, error) {
 	if err := in.check(c); err != nil {
 		return core.Sent{}, err
 	}
-	chat, err := s.chatToWriteIn(ctx, c, chat)
-	if err != nil {
-		return core.Sent{}, err
+	for ended := ""; ; {
+		chat, err := s.chatToWriteIn(ctx, c, named)
+		if err != nil {
+			return core.Sent{}, err
+		}
+		if chat == ended {
+			return core.Sent{}, errEnded()
+		}
+		sent, err := ask(ctx, s, c, core.ChatSend{
+			Chat: chat, From: core.Party{Type: core.FromVisitor, ID: c.visitor.Visitor}, Text: in.Text, ClientID: in.ClientID,
+		})
+		if core.CodeOf(err) != core.CodeConflict {
+			return sent, err
+		}
+		ended = chat // this node is current now, and may have heard of his next one
 	}
-	sent, err := ask(ctx, s, c, core.ChatSend{
-		Chat: chat, From: core.Party{Type: core.FromVisitor, ID: c.visitor.Visitor}, Text: in.Text, ClientID: in.ClientID,
-	})
-	return sent, chatEnded(err)
 }
 
 // chatToWriteIn gives the chat that the visitor named, if it is his. Without

@@ -63,6 +63,8 @@ export class Desk {
   private epoch = "";
   /** Chats whose messages are being loaded. */
   private loading = new Set<string>();
+  /** Why that has failed last: it is shown until they come. */
+  private unloaded: ApiError | null = null;
   private stopped = false;
   private retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -414,8 +416,9 @@ export class Desk {
     try {
       const messages = await this.fetchMessages(chat, complete(this.view.messages[chat] || []));
       if (epoch === this.epoch) this.addMessages(chat, messages, true);
+      if (this.unloaded && this.view.error === this.unloaded) this.store.set({ error: null });
     } catch (e) {
-      if (this.isMine(chat)) this.store.set({ error: e as ApiError });
+      if (this.isMine(chat)) this.store.set({ error: (this.unloaded = e as ApiError) });
       // Or it would be tried again with each event of the site.
       await new Promise((done) => setTimeout(done, 1000));
     }

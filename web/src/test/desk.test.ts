@@ -226,8 +226,10 @@ test("what was said in a chat before it became the agent's is asked for until it
     site.event("chat.updated", chat("c2", "waiting"));
   }
   assert.ok(site.failures < 15, `${site.failures} tries in ten seconds`);
+  assert.ok(desk.view.error);
   site.cut = false;
   await pass(5000);
+  assert.equal(desk.view.error, null);
   assert.equal(desk.view.messages.c1.length, 1);
   desk.stop();
 });

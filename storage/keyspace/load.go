@@ -148,14 +148,18 @@ func (t *Tx) keyRows(rows [][]byte, w Wanted) [][]byte {
 	return append(rows, append(t.roomPrefix(nil, rowMeta, slotOf(w.DB, w.Key)), w.Key...))
 }
 
-// wantedObject is the zero object if there is none.
+// wantedObject is the zero object if there is none. So it is for all keys once elements of a long string were wanted:
+// each look at that takes milliseconds, and a command that fails before it looks itself pays for none.
 func (t *Tx) wantedObject(w Wanted) (o object) {
-	for _, row := range t.keyRows(nil, w) {
-		if value, ok := t.rows.Get(row); ok && o.decode(value) == nil {
-			return o
-		}
+	rows := t.keyRows(nil, w)
+	if len(rows) == 0 || t.misled {
+		return object{}
 	}
-	return object{}
+	value, ok := t.rows.Get(rows[0])
+	if t.misled = len(value) > MaxElement; !ok || o.decode(value) != nil {
+		return object{}
+	}
+	return o
 }
 
 // elementRows appends the rows of a field or member, if it has any of its own.

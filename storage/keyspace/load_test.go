@@ -41,3 +41,32 @@ func TestNumbersThatAreDrawnEarlyAreTheSame(t *testing.T) {
 		}
 	}
 }
+
+// weighed rows count the bytes that are looked up.
+type weighed struct {
+	*keyspacetest.ColdRows
+	bytes int
+}
+
+func (w *weighed) Get(key []byte) ([]byte, bool) {
+	value, ok := w.ColdRows.Get(key)
+	w.bytes += len(value)
+	return value, ok
+}
+
+// As by a transaction of thousands of "ZADD string no-number member".
+func TestALongStringIsNotReadForEachMemberThatIsWantedOfIt(t *testing.T) {
+	const size = 1 << 20
+	s := &keyspacetest.State{}
+	if err := s.Write(func(tx *keyspace.Tx) error { return tx.Set(b("string"), make([]byte, size)) }); err != nil {
+		t.Fatal(err)
+	}
+	rows := &weighed{ColdRows: s.Rows.OnDisk(1)}
+	tx := keyspace.NewWriter(rows, 0, s.Index+1, &s.Hash)
+	for range 100 {
+		tx.Load([]keyspace.Wanted{{Key: b("string"), Elements: [][]byte{b("member")}}})
+	}
+	if rows.bytes > 2*size {
+		t.Errorf("it was read %d times", rows.bytes/size)
+	}
+}

@@ -120,6 +120,7 @@ type Tx struct {
 	limit    limited            // readers: see Within
 	budget   budget             // writers: see Afford
 	expected expected           // see Expect
+	misled   bool               // see wantedObject
 	lapsed   int64              // writers: see Lapsed
 	timed    int64              // writers: see Timed
 	touched  []string

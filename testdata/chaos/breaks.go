@@ -26,7 +26,7 @@ var breaks = map[string]patch{
 	"presume": {"a reader takes a key for expired while its renewal is under way", "resp/presumed.go",
 		"return tx.Presumed() && !s.localReads", "return false"},
 	"watch": {"WATCH watches nothing", "raftfsm/apply.go",
-		"return x.tx.Revision(w.Key) != w.Revision", "return false"},
+		"hold = command.Unchanged(x.tx, watches)", "hold = true"},
 	"rewrite": {"what the page cache shows after a start counts as if it were on disk", "raftfsm/logmend.go",
 		"_, err = f.WriteAt(s.used[s.latest:], int64(s.latest))\n", ""},
 	"missed": {"who may have missed messages stays connected", "resp/pubsub_others.go",

@@ -113,7 +113,7 @@ func validRow(key, value []byte) row {
 	return row{key, value}
 }
 
-// Delete implements Writer.
+// Delete is Remove of a row that may not be there.
 func (b *Batch) Delete(key []byte) { b.put(tombstone(key), false) }
 
 // Remove implements Writer.

@@ -101,11 +101,10 @@ type Writer interface {
 	// checkpoint, the data file never hears of it. The table does not check: a row
 	// that was there after all may come back then.
 	Insert(key, value []byte)
-	Delete(key []byte)
-	// Remove is Delete of a row that is there. Nor does the table check that: a Counter may be wrong
+	// Remove deletes a row that is there. Nor does the table check that: a Counter may be wrong
 	// if it was not.
 	Remove(key []byte)
-	// Change is Set for each of the rows, in turn, and Delete for those whose value
+	// Change is Set for each of the rows, in turn, and deletes those whose value
 	// is nil. Many of one kind take less time so.
 	Change(rows []Row)
 	// SetRun sets many rows at little cost. They come in ascending order, and

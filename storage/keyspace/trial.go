@@ -18,7 +18,6 @@ func (w *trial) change() {
 
 func (w *trial) Set(_, _ []byte)                                       { w.change() }
 func (w *trial) Insert(_, _ []byte)                                    { w.change() }
-func (w *trial) Delete([]byte)                                         { w.change() }
 func (w *trial) Remove([]byte)                                         { w.change() }
 func (w *trial) Change([]storage.Row)                                  { w.change() }
 func (w *trial) SetRun([]storage.Row)                                  { w.change() }

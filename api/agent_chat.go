@@ -168,6 +168,15 @@ func (s *Server) agentSends(ctx context.Context, c *call, chat string, in messag
 	return sent, chatEnded(err)
 }
 
+// chatEnded gives the conflict of a message with a chat that is over its own
+// code.
+func chatEnded(err error) error {
+	if core.CodeOf(err) == core.CodeConflict {
+		return errEnded()
+	}
+	return err
+}
+
 // idInput is a call about one object that needs no body.
 type idInput struct {
 	PathID

@@ -405,15 +405,6 @@ func visitorsChat(tx *keyspace.Tx, v *core.Visitor, named string) (string, error
 	return last.ID, err
 }
 
-// chatEnded gives the conflict of a message with a chat that is over its own
-// code.
-func chatEnded(err error) error {
-	if core.CodeOf(err) == core.CodeConflict {
-		return errEnded()
-	}
-	return err
-}
-
 func errEnded() *Problem { return problem(codeChatEnded, "the chat has ended") }
 
 // describeSend completes the operation of sendVisitorMessage.

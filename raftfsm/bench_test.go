@@ -133,6 +133,29 @@ func BenchmarkQueues(b *testing.B) {
 			}
 			return command.New("SADD", "waiting", fmt.Sprint("job:", i))
 		},
+		"XREADGROUP": func(i int) command.Args {
+			step := max(i-waiting, 0)
+			switch done := fmt.Sprint("0-", step/4+1); {
+			case i == 0:
+				return command.New("XGROUP", "CREATE", "jobs", "workers", "0", "MKSTREAM")
+			case step%4 == 1:
+				return command.New("XREADGROUP", "GROUP", "workers", "one", "COUNT", "1", "STREAMS", "jobs", ">")
+			case step%4 == 2:
+				return command.New("XACK", "jobs", "workers", done)
+			case step%4 == 3:
+				return command.New("XDEL", "jobs", done)
+			}
+			return command.New("XADD", "jobs", "0-*", "v", "value")
+		},
+		"LMOVE": func(i int) command.Args {
+			switch step := max(i-waiting, 0); step % 3 {
+			case 1:
+				return command.New("LMOVE", "waiting", "taken", "RIGHT", "LEFT")
+			case 2:
+				return command.New("LREM", "taken", "1", "job")
+			}
+			return command.New("LPUSH", "waiting", "job")
+		},
 	} {
 		b.Run(name, func(b *testing.B) {
 			const size, before = 200, 2 * waiting

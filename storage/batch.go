@@ -129,7 +129,7 @@ func tombstone(key []byte) row {
 // Change implements Writer.
 func (b *Batch) Change(rows []Row) {
 	b.undo = slices.Grow(b.undo, len(rows)+len(rows)/8) // what comes after them must not move them all
-	if len(rows) >= b.db.active.manyRows {
+	if len(rows) >= fewRecent {
 		defer b.db.active.shelf(rows[0].Key).flood()()
 	}
 	var keys [fetchStep][]byte
@@ -161,7 +161,7 @@ func (b *Batch) put(r row, sure bool) {
 	var former []byte
 	var replaced bool
 	if r.value == nil && b.db.active.alone(r.key) {
-		former, replaced = b.db.active.remove(r.key, true)
+		former, replaced = b.db.active.forget(r.key)
 	} else {
 		former, replaced = b.db.active.put(r, sure && r.value != nil)
 	}

@@ -208,7 +208,7 @@ func TestEverythingAtTheSameTime(t *testing.T) {
 	}
 	opt := Options{
 		ClusterID: "g", MapSize: 1 << 30, CompactBytes: -1, LookedUp: "hk", InOrder: "h", OverlayBudget: 1 << 20,
-		steps: steps{pages: 1 << rand.IntN(4), rows: 1 + rand.IntN(40), bytes: 1 << 20, leaves: 4096 << rand.IntN(6)}, leastRun: 4, manyRows: 8 + rand.IntN(100), draftShare: 1,
+		steps: steps{pages: 1 << rand.IntN(4), rows: 1 + rand.IntN(40), bytes: 1 << 20, leaves: 4096 << rand.IntN(6)}, leastRun: 4, draftShare: 1,
 		light: true, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	}
 	beside := opt

@@ -102,9 +102,6 @@ type Options struct {
 	// leastRun is how many rows make a run; fewer are set one by one. So an
 	// overlay does not get many runs. Tests make small ones.
 	leastRun int
-	// manyRows is for how many changes at a time a list of rows is made where
-	// fewer go into a tree. Tests make short ones.
-	manyRows int
 	// leastGap is how many deleted rows next to each other are remembered as a
 	// gap. Tests make it small.
 	leastGap int
@@ -129,7 +126,6 @@ func (o Options) withDefaults() Options {
 	o.steps.leaves = orDefault(o.steps.leaves, stepLeaves)
 	o.draftShare = orDefault(o.draftShare, draftShare)
 	o.leastRun = orDefault(o.leastRun, leastRun)
-	o.manyRows = orDefault(o.manyRows, manyRows)
 	o.leastGap = orDefault(o.leastGap, leastGap)
 	o.longReaders = orDefault(o.longReaders, longReaders())
 	o.OverlayBudget = orDefault(o.OverlayBudget, 64<<20)
@@ -354,7 +350,7 @@ func (db *DB) open() error {
 
 // start makes the first view.
 func (db *DB) start(b *base, j *journal) {
-	db.view = view{active: db.opt.newOverlay(), base: b, gaps: db.opt.newGaps(), state: b.state}
+	db.view = view{active: newOverlay(), base: b, gaps: db.opt.newGaps(), state: b.state}
 	db.saved = saved{b.state, b.meta}
 	db.recent, db.counts = db.opt.newRecent(), new(counts)
 	if j == nil {

@@ -54,11 +54,11 @@ func TestARowInsertedOverATombstoneLeavesOne(t *testing.T) {
 	}
 }
 
-// A queue was filled at once and is emptied one by one. What is left of its first rows is passed once.
-func TestInsertedRowsThatWereInAListLeaveAGap(t *testing.T) {
+// A queue was filled at once and is emptied one by one. Nothing is left of its first rows for anybody to pass.
+func TestInsertedRowsThatWereInOrderLeaveNothing(t *testing.T) {
 	t.Parallel()
 	const rows, taken = 1000, 400
-	db := tempDB(t, Options{manyRows: rows})
+	db := tempDB(t, Options{})
 	entry(db, func(b *Batch) {
 		for i := range rows {
 			b.Insert(queueKey(i), nil)
@@ -66,11 +66,11 @@ func TestInsertedRowsThatWereInAListLeaveAGap(t *testing.T) {
 		for range taken {
 			b.Delete([]byte(firstRow(b)))
 		}
-		firstRow(b)
+		first := func(_, _ []byte) bool { return false }
+		if !db.ascend(nil, nil, walk{most: 1}, first) {
+			t.Error("a deleted row lies before the first")
+		}
 	})
-	if gap, _ := db.gaps.at([]byte("q")); string(gap.to) != string(queueKey(taken)) {
-		t.Errorf("there is known to be nothing up to %q, want %s", gap.to, queueKey(taken))
-	}
 	checkpoint(t, db)
 	if n := len(dbContents(t, db)); n != rows-taken {
 		t.Errorf("%d rows are left, want %d", n, rows-taken)
@@ -80,13 +80,13 @@ func TestInsertedRowsThatWereInAListLeaveAGap(t *testing.T) {
 // A command that was undone has never been: the next one may lay the same rows, below those of the shelves.
 func TestAnInsertThatWasUndoneHidesNoRun(t *testing.T) {
 	t.Parallel()
-	db := tempDB(t, Options{manyRows: 2, leastRun: 2})
+	db := tempDB(t, Options{leastRun: 2})
 	rows := []Row{{Key: []byte(runKey(1, 1))}, {Key: []byte(runKey(1, 2))}}
 	entry(db, func(b *Batch) {
 		for _, r := range rows {
 			b.Insert(r.Key, nil)
 		}
-		contents(b) // they are a list now
+		contents(b) // they are in order now
 		b.RollbackTo(Mark{rows: 1})
 		contents(b)
 		b.RollbackTo(Mark{})

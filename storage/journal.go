@@ -147,7 +147,7 @@ func readJournal(path string) (*journal, error) {
 // may have been one, and as many as the process before had room for.
 func decodeJournal(data []byte) (*journal, error) {
 	in := &slicer{b: data}
-	j, rows := new(journal), &overlay{manyRows: manyRows}
+	j, rows := new(journal), new(overlay)
 	copy(j.incarnation[:], in.take(incarnationSize))
 	if err := j.state.decode(in.take(stateSize)); err != nil {
 		return nil, errNoJournal

@@ -29,9 +29,9 @@ type cursor struct {
 	file       fileCursor // of no rows: an overlay
 	runs       *runCursor // nil: no runs
 	overlay    *overlay
-	low, high  int           // the first and the last shelf of the overlay that may be entered
-	shelf      int           // that the cursor is in
-	rows       orderedCursor // of that shelf
+	low, high  int         // the first and the last shelf of the overlay that may be entered
+	shelf      int         // that the cursor is in
+	rows       btreeCursor // of that shelf
 }
 
 // merges keeps merges for reuse: they are large, and reads of a few rows are
@@ -76,7 +76,7 @@ func shelvesOf(from, to []byte) (low, high int) {
 func (m *merge) release() {
 	for i := range m.n {
 		c := &m.layers[i]
-		c.rows.release()
+		c.rows = btreeCursor{}
 		c.file.Close()
 		c.key, c.value, c.runs, c.overlay, c.ok = nil, nil, nil, nil, false
 	}
@@ -233,11 +233,7 @@ func (c *cursor) seek(from []byte) {
 	if len(from) > 0 {
 		first = max(first, int(from[0]))
 	}
-	if c.enter(first) && c.rows.seek(from) {
-		c.atRow()
-		return
-	}
-	c.firstFrom(first + 1)
+	c.firstFrom(first, from)
 }
 
 // seekBefore stands at the last row below to.
@@ -255,14 +251,7 @@ func (c *cursor) seekBefore(to []byte) {
 	if len(to) > 0 {
 		last = min(last, int(to[0]))
 	}
-	if len(to) > 0 && c.enter(last) {
-		if c.rows.seekBefore(to) {
-			c.atRow()
-			return
-		}
-		last--
-	}
-	c.lastFrom(last)
+	c.lastFrom(last, to)
 }
 
 func (c *cursor) next() {
@@ -275,7 +264,7 @@ func (c *cursor) next() {
 	case c.rows.next():
 		c.atRow()
 	default:
-		c.firstFrom(c.shelf + 1)
+		c.firstFrom(c.shelf+1, nil)
 	}
 }
 
@@ -289,14 +278,14 @@ func (c *cursor) prev() {
 	case c.rows.prev():
 		c.atRow()
 	default:
-		c.lastFrom(c.shelf - 1)
+		c.lastFrom(c.shelf-1, nil)
 	}
 }
 
-// firstFrom stands at the first row of a shelf or of those after it.
-func (c *cursor) firstFrom(shelf int) {
-	for ; shelf <= c.high; shelf++ {
-		if c.enter(shelf) && c.rows.first() {
+// firstFrom stands at the first row at or after a key, on a shelf or those after it.
+func (c *cursor) firstFrom(shelf int, from []byte) {
+	for c.shelf = shelf; c.shelf <= c.high; c.shelf++ {
+		if s := c.overlay.shelves[c.shelf]; s != nil && c.rows.seek(s.sorted(), from) {
 			c.atRow()
 			return
 		}
@@ -304,31 +293,15 @@ func (c *cursor) firstFrom(shelf int) {
 	c.ok = false
 }
 
-// lastFrom stands at the last row of a shelf or of those before it.
-func (c *cursor) lastFrom(shelf int) {
-	for ; shelf >= c.low; shelf-- {
-		if c.enter(shelf) && c.rows.last() {
+// lastFrom stands at the last row below a key (nil: any), on a shelf or those before it.
+func (c *cursor) lastFrom(shelf int, to []byte) {
+	for c.shelf = shelf; c.shelf >= c.low; c.shelf-- {
+		if s := c.overlay.shelves[c.shelf]; s != nil && c.rows.seekBefore(s.sorted(), to) {
 			c.atRow()
 			return
 		}
 	}
 	c.ok = false
-}
-
-// enter goes to a shelf, if it may and there is one with rows.
-func (c *cursor) enter(shelf int) bool {
-	if shelf < c.low || shelf > c.high {
-		return false
-	}
-	s := c.overlay.shelves[shelf]
-	if s == nil {
-		return false
-	}
-	c.rows.release()
-	c.shelf = shelf
-	rows := s.sorted()
-	c.rows.init(rows)
-	return rows.size() > 0
 }
 
 func (c *cursor) at(key, value []byte) {
@@ -339,11 +312,8 @@ func (c *cursor) at(key, value []byte) {
 }
 
 func (c *cursor) atRow() {
-	r := c.rows.row
+	r := c.rows.row()
 	c.key, c.value, c.ok = r.key, r.value, true
-	if r.is(void) {
-		c.value = nil
-	}
 }
 
 func (c *cursor) atRun() {

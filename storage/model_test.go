@@ -155,7 +155,6 @@ func (m *machine) reopen(t *rapid.T) {
 	}
 	// Few rows at a time, so that most checkpoints take many transactions.
 	opt.leastRun, opt.draftShare = 2, 1
-	opt.manyRows = rapid.SampledFrom([]int{2, 5, manyRows}).Draw(t, "changes that make a list")
 	opt.leastGap = rapid.IntRange(1, 3).Draw(t, "deleted rows in a gap")
 	if rapid.Bool().Draw(t, "a full disk") {
 		opt.Disk = func() Disk { return Disk{Total: 1, Free: 4 << 10} } // a short list of free pages fits

@@ -76,7 +76,7 @@ func (db *DB) unordered(kind byte) (s *shelf, last uint64, n int, many bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n = s.recent.n
-	return s, s.first + uint64(n), n, s.piled() || n > max(leftUnordered, s.placed.size()/leftUnorderedPart)
+	return s, s.first + uint64(n), n, s.piled() || n > max(leftUnordered, s.placed.rows/leftUnorderedPart)
 }
 
 // orderFrozen brings in order what writers walk over of a frozen overlay. Who writes

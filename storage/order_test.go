@@ -154,8 +154,8 @@ func TestAPileOfChangesIsClearedBesideWriters(t *testing.T) {
 	setAll(db, 2)
 	awaitOrder(t, db)
 	entry(db, func(b *Batch) {
-		if n := db.active.shelves['k'].placed.tree.Len(); n > 0 {
-			t.Errorf("%d rows were brought in order one by one", n)
+		if db.active.shelves['k'].draining {
+			t.Error("writers bring rows in order")
 		}
 		if err := wholeAndInOrder(b); err != nil {
 			t.Error(err)

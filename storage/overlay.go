@@ -12,12 +12,13 @@ type row struct {
 // noBytes stands for a value of length 0, which is not a tombstone.
 var noBytes = []byte{}
 
-// rowOverhead is what a row costs in memory besides its bytes: its place in a
-// tree node that is three quarters full, its place in a hash table that is two
-// thirds full, and the headers of two allocations.
-const rowOverhead = 96 + 80
-
-func lessRow(a, b row) bool { return bytes.Compare(a.key, b.key) < 0 }
+// rowOverhead is what a row costs in memory besides its bytes: its place among the
+// changes or in a tree, its place in a hash table that is two thirds full, and the
+// headers of two allocations.
+const (
+	rowOverhead     = treeRowOverhead + 80
+	treeRowOverhead = 96
+)
 
 // overlay is rows in memory, with tombstones, above the data file. A frozen
 // overlay is never written to again.
@@ -34,17 +35,9 @@ type overlay struct {
 	rows    int
 	bytes   int64 // memory of the rows
 	pinned  int64 // memory besides theirs: the log entries they came from, what is left of former ones
-
-	manyRows int // of new shelves
 }
 
-func newOverlay() *overlay { return &overlay{index: newIndex(0), manyRows: manyRows} }
-
-func (o *Options) newOverlay() *overlay {
-	n := newOverlay()
-	n.manyRows = o.manyRows
-	return n
-}
+func newOverlay() *overlay { return &overlay{index: newIndex(0)} }
 
 // roomAhead is for how many rows at most an overlay takes room before they
 // come, which spares the table most of its growing.
@@ -52,14 +45,14 @@ const roomAhead = 1 << 16
 
 // next gives an empty overlay for what comes after o, probably much the same.
 func (o *overlay) next() *overlay {
-	return &overlay{index: newIndex(min(o.rows, roomAhead)), manyRows: o.manyRows}
+	return &overlay{index: newIndex(min(o.rows, roomAhead))}
 }
 
 // copy gives an overlay that does not see later changes of o. It takes
 // constant time but makes the next writes to o copy the nodes they touch. It
 // must not run at the same time as a write to o.
 func (o *overlay) copy() *overlay {
-	c := &overlay{runs: o.runs, rows: o.rows, bytes: o.bytes, pinned: o.pinned, manyRows: o.manyRows}
+	c := &overlay{runs: o.runs, rows: o.rows, bytes: o.bytes, pinned: o.pinned}
 	for i, s := range o.shelves {
 		if s != nil {
 			c.shelves[i] = s.copy()
@@ -154,7 +147,7 @@ func (o *overlay) outlive(r row) {
 // append is set for an overlay without an index that is filled in order, and by nothing else.
 func (o *overlay) append(r row) {
 	s := o.shelf(r.key)
-	s.placed.list.add(r)
+	s.placed.set(r)
 	s.rows++
 	s.peak++
 	o.rows++
@@ -172,10 +165,7 @@ func (o *overlay) alone(key []byte) bool {
 
 // forget removes a row as if it had never been set, and gives its value. One of a run
 // comes to light again.
-func (o *overlay) forget(key []byte) (former []byte, ok bool) { return o.remove(key, false) }
-
-// remove is forget; alone says that no layer below has the row, or will while this overlay lasts.
-func (o *overlay) remove(key []byte, alone bool) (former []byte, ok bool) {
+func (o *overlay) forget(key []byte) (former []byte, ok bool) {
 	if former, ok = o.above(key); !ok {
 		return nil, false
 	}
@@ -184,7 +174,7 @@ func (o *overlay) remove(key []byte, alone bool) (former []byte, ok bool) {
 		last = o.index.forget(key)
 	}
 	s := o.shelf(key)
-	if s.put(change{row: row{key: key}, forget: true, alone: alone}, last) != last {
+	if s.put(change{row: row{key: key}, forget: true}, last) != last {
 		o.outlive(row{key, former})
 	}
 	o.pinned += int64(len(key)) // that change keeps it
@@ -197,7 +187,7 @@ func (o *overlay) remove(key []byte, alone bool) (former []byte, ok bool) {
 func (o *overlay) shelf(key []byte) *shelf {
 	s := o.shelves[key[0]]
 	if s == nil {
-		s = newShelf(o.manyRows)
+		s = newShelf()
 		o.shelves[key[0]] = s
 	}
 	return s

@@ -43,19 +43,19 @@ func TestValuesThatAreGoneAreFreedOrCounted(t *testing.T) {
 			b.Look(key, []byte{key[0] + 1}, func(_, _ []byte) bool { return true })
 			b.RollbackTo(Mark{})
 		}},
-		{name: "deleted from a list", do: func(b *Batch, key, value []byte) {
+		{name: "deleted from among others in order", do: func(b *Batch, key, value []byte) {
 			key[0] = key[len(key)-1]
-			rows := []Row{{key, value}}
-			for i := range b.db.active.manyRows {
-				rows = append(rows, Row{fmt.Appendf(nil, "%s %d", key, i), nil})
+			b.Set(key, value)
+			for i := range nodeWidth {
+				b.Set(fmt.Appendf(nil, "%s %d", key, i), nil)
 			}
-			b.Change(rows)
+			inOrder(b)
 			b.Delete(bytes.Clone(key))
 			inOrder(b)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			db := tempDB(t, Options{manyRows: 32})
+			db := tempDB(t, Options{})
 			var values []weak.Pointer[[size]byte]
 			for i := range rounds {
 				row := new([size]byte) // key and value side by side, as the typed layer makes them

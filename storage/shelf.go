@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"unsafe"
-
-	"github.com/tidwall/btree"
 )
 
 // shelf is the rows of an overlay whose keys begin with one byte, which is how
@@ -25,7 +23,7 @@ import (
 // nothing is left to be filled in, so the order stands still under who reads it.
 type shelf struct {
 	mu       sync.Mutex         // of readers that bring rows in order; writers are alone
-	placed   ordered            // the rows in order
+	placed   btree              // the rows in order
 	recent   changes            // what was written after them
 	first    uint64             // number of the oldest of them; the first of all has number 1
 	rows     int                // in order and in recent
@@ -34,32 +32,28 @@ type shelf struct {
 	byKey    map[string]*change // see find: the last change of each row in recent; nil: it was not made
 	draining bool               // writers bring changes in order
 	flooded  bool               // see flood
-	manyRows int                // see fill
 }
 
 // change is a row put into a shelf or, with forget, taken out.
 type change struct {
 	row
 	forget bool
-	alone  bool // what is taken out is in no layer below
 }
 
-func newShelf(manyRows int) *shelf {
-	return &shelf{placed: newOrdered(), first: 1, manyRows: manyRows}
-}
+func newShelf() *shelf { return &shelf{first: 1} }
 
 // copy gives a shelf that does not see later writes to s, in constant time.
 // Nobody may write to s meanwhile; readers may bring it in order.
 func (s *shelf) copy() *shelf {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &shelf{placed: s.placed.copy(), recent: s.recent.copy(), first: s.first, rows: s.rows, peak: s.peak, manyRows: s.manyRows}
+	return &shelf{placed: s.placed.copy(), recent: s.recent.copy(), first: s.first, rows: s.rows, peak: s.peak}
 }
 
 // takeOver takes rows in order with the n changes that were the oldest when first was
 // the number of the oldest, unless some of them are in order by now, or none were not:
 // then somebody may be reading what sorted gave. Nobody may write meanwhile.
-func (s *shelf) takeOver(o ordered, first uint64, n int) {
+func (s *shelf) takeOver(o btree, first uint64, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.first == first && n > 0 {
@@ -125,7 +119,7 @@ func (s *shelf) ready() bool {
 
 // sorted gives everything in order. Who has it must not use it after the next
 // write.
-func (s *shelf) sorted() *ordered {
+func (s *shelf) sorted() *btree {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fill(s.recent.n)
@@ -137,10 +131,7 @@ func (s *shelf) sorted() *ordered {
 const fewSearches = 16
 
 // get gives a row's value. It is for shelves without an index.
-func (s *shelf) get(key []byte) (value []byte, ok bool) {
-	r, ok := s.sorted().get(key)
-	return r.value, ok
-}
+func (s *shelf) get(key []byte) (value []byte, ok bool) { return s.sorted().get(key) }
 
 // find is get for copies that nobody writes to. For single rows nothing is brought
 // into order, which takes ten times as long as a map and would have to be done
@@ -151,8 +142,7 @@ func (s *shelf) find(key []byte) (value []byte, ok bool) {
 	if c := s.lookUp(key); c != nil {
 		return c.value, !c.forget
 	}
-	r, ok := s.placed.get(key)
-	return r.value, ok
+	return s.placed.get(key)
 }
 
 // lookUp gives the last change of a row that is not in order yet; nil: there is
@@ -175,11 +165,11 @@ func (s *shelf) lookUp(key []byte) *change {
 }
 
 const (
-	// manyRows is for how many changes at least a list is made anew of all rows that
-	// are in order, if they are a part of them that is not too small: a tree takes
-	// for each change ten to thirty times as long as a list for each row.
-	manyRows     = fewRecent
-	manyRowsPart = 16
+	// fewToSort is how many changes go into the tree as they came. More are sorted first, so
+	// that each node is fetched once.
+	fewToSort = 256
+	// anewPart is what part of a tree's rows such changes must be for it to be made anew.
+	anewPart = 6
 )
 
 // fill brings the n oldest changes in order.
@@ -189,26 +179,51 @@ func (s *shelf) fill(n int) {
 	}
 	recent := s.recent.cut(n)
 	s.first += uint64(n)
-	if n == 1 {
-		s.placed.place(recent.at(0), nil)
-		return
-	}
-	order := recent.inOrder()
-	if n >= s.manyRows && n >= s.placed.size()/manyRowsPart {
-		s.placed = s.placed.with(&recent, order)
-		return
-	}
-	var hint btree.PathHint
-	empty := s.placed.size() == 0
-	for i, t := range order {
-		c := recent.at(t.n)
-		switch {
-		case recent.superseded(order, i):
-		case !empty:
-			s.placed.place(c, &hint)
-		case !c.forget:
-			s.placed.tree.Load(c.row)
+	switch {
+	case n <= fewToSort:
+		for i := range n {
+			s.place(recent.at(i))
 		}
+		s.recent.reuse(recent)
+	case n < s.placed.rows/anewPart:
+		for c := range recent.sorted {
+			s.place(c)
+		}
+	default:
+		s.placeAnew(&recent)
+	}
+}
+
+// placeAnew makes another tree of the rows that are in order and changes to them.
+func (s *shelf) placeAnew(recent *changes) {
+	made := newBtreeLoader()
+	var old btreeCursor
+	more := old.seek(&s.placed, nil)
+	for c := range recent.sorted {
+		for ; more; more = old.next() {
+			order := bytes.Compare(old.row().key, c.key)
+			if order > 0 {
+				break
+			}
+			if order < 0 {
+				made.add(old.row())
+			}
+		}
+		if !c.forget {
+			made.add(c.row)
+		}
+	}
+	for ; more; more = old.next() {
+		made.add(old.row())
+	}
+	s.placed = made.done()
+}
+
+func (s *shelf) place(c *change) {
+	if c.forget {
+		s.placed.delete(c.key)
+	} else {
+		s.placed.set(c.row)
 	}
 }
 
@@ -223,8 +238,8 @@ type changes struct {
 const pieceSize = 256
 
 func (l *changes) add(c change) {
-	if (l.cutOff+l.n)%pieceSize == 0 {
-		var piece []change // the first one grows: a read in order after each write leaves it with one change
+	if l.cutOff+l.n == len(l.pieces)*pieceSize {
+		var piece []change // the first one grows: many shelves get few changes
 		if l.n > 0 {
 			piece = make([]change, 0, pieceSize)
 		}
@@ -258,6 +273,9 @@ func (l *changes) latest(key []byte) *change {
 // copy gives a list that is not to be added to, and does not see what is added
 // to l, nor what is replaced there.
 func (l *changes) copy() changes {
+	if l.n == 0 {
+		return changes{} // see reuse
+	}
 	l.shared = l.n
 	return changes{pieces: slices.Clone(l.pieces), cutOff: l.cutOff, n: l.n, shared: l.n}
 }
@@ -274,4 +292,14 @@ func (l *changes) cut(n int) changes {
 	l.n -= n
 	l.shared = max(l.shared-n, 0)
 	return oldest
+}
+
+// reuse gives an empty list the room of changes that were cut from it and have served, unless a copy
+// may have them. Where each write is followed by a read in order, that spares each an allocation.
+func (l *changes) reuse(cut changes) {
+	if l.n == 0 && len(cut.pieces) == 1 && cut.cutOff == 0 && cut.shared == 0 {
+		clear(cut.pieces[0])
+		cut.pieces[0] = cut.pieces[0][:0]
+		l.pieces = cut.pieces
+	}
 }

@@ -58,7 +58,7 @@ func TestShelf(t *testing.T) {
 // in order later, and when.
 func TestCopiesOfAShelfStayAsTheyWere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newShelf(rapid.SampledFrom([]int{2, 50, manyRows}).Draw(t, "changes that make a list"))
+		s := newShelf()
 		want := map[string]string{}
 		type copied struct {
 			*shelf
@@ -174,7 +174,7 @@ func BenchmarkShelfFill(b *testing.B) {
 	const rows = 20_000
 	for _, times := range []int{0, 1, 8, 16, 32} {
 		b.Run(fmt.Sprintf("beside=%d", times), func(b *testing.B) {
-			s := newShelf(manyRows)
+			s := newShelf()
 			var written changes
 			for i := range rows * (times + 1) {
 				c := change{row: row{key: benchKey(i * 7919 % (rows * (times + 1)))}}
@@ -199,7 +199,7 @@ func BenchmarkShelfFill(b *testing.B) {
 // finds the last change of each, and does not sort for a few of them.
 func TestACopyFindsRowsWithoutSorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newShelf(manyRows)
+		s := newShelf()
 		want := map[string]string{}
 		change1 := func(n int) {
 			key := fmt.Sprintf("k%d", n)
@@ -255,7 +255,7 @@ func BenchmarkCopiedGet(b *testing.B) {
 }
 
 func benchCopiedGet(b *testing.B, gets int) {
-	s := newShelf(manyRows)
+	s := newShelf()
 	for i := range 100_000 {
 		s.put(change{row: row{key: benchKey(i * 7919 % 100_000)}}, 0)
 	}

@@ -35,9 +35,16 @@ func (l *changes) inOrder() []ticket {
 	return order
 }
 
-// superseded says whether a later change of the same row follows in that order.
-func (l *changes) superseded(order []ticket, i int) bool {
-	return i+1 < len(order) && order[i+1].head == order[i].head && bytes.Equal(l.at(order[i+1].n).key, l.at(order[i].n).key)
+// sorted gives the last change of each row, in the order of their keys.
+func (l *changes) sorted(yield func(*change) bool) {
+	order := l.inOrder()
+	for i, t := range order {
+		c := l.at(t.n)
+		superseded := i+1 < len(order) && order[i+1].head == t.head && bytes.Equal(l.at(order[i+1].n).key, c.key)
+		if !superseded && !yield(c) {
+			return
+		}
+	}
 }
 
 type sorter struct {

@@ -60,32 +60,38 @@ type consumer struct {
 	dead   bool
 }
 
-func groupRow(b []byte, object uint64, group []byte) []byte {
-	return append(append(appendID(b, rowStream, object), kindGroup), group...)
+// groupPrefix begins the key of a row of a group. It has room for usual names and an id, or would grow
+// four times on its way.
+func groupPrefix(object uint64, kind byte) []byte {
+	return append(appendID(make([]byte, 0, 64), rowStream, object), kind)
+}
+
+func groupRow(object uint64, group []byte) []byte {
+	return append(groupPrefix(object, kindGroup), group...)
 }
 
 func appendName(b, name []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(name))), name...)
 }
 
-func (g *StreamGroup) row(b []byte, kind byte) []byte {
-	return appendName(append(appendID(b, rowStream, g.o.id), kind), g.name)
+func (g *StreamGroup) row(kind byte) []byte {
+	return appendName(groupPrefix(g.o.id, kind), g.name)
 }
 
-func (g *StreamGroup) consumerRow(b, consumer []byte) []byte {
-	return append(g.row(b, kindConsumer), consumer...)
+func (g *StreamGroup) consumerRow(consumer []byte) []byte {
+	return append(g.row(kindConsumer), consumer...)
 }
 
-func (g *StreamGroup) pendingRow(b []byte, id StreamID) []byte {
-	return appendStreamID(g.row(b, kindPending), id)
+func (g *StreamGroup) pendingRow(id StreamID) []byte {
+	return appendStreamID(g.row(kindPending), id)
 }
 
-func (g *StreamGroup) pendingOfRow(b, consumer []byte, id StreamID) []byte {
-	return appendStreamID(g.pendingOfPrefix(b, consumer), id)
+func (g *StreamGroup) pendingOfRow(consumer []byte, id StreamID) []byte {
+	return appendStreamID(g.pendingOfPrefix(consumer), id)
 }
 
-func (g *StreamGroup) pendingOfPrefix(b, consumer []byte) []byte {
-	return appendName(g.row(b, kindPendingOf), consumer)
+func (g *StreamGroup) pendingOfPrefix(consumer []byte) []byte {
+	return appendName(g.row(kindPendingOf), consumer)
 }
 
 // XGroup opens a consumer group; nil if there is no such stream or group.
@@ -102,7 +108,7 @@ func (t *Tx) XGroup(key, group []byte) (*StreamGroup, error) {
 	if o == nil || err != nil {
 		return nil, err
 	}
-	v, ok := t.getRow(groupRow(nil, o.id, group))
+	v, ok := t.getRow(groupRow(o.id, group))
 	if !ok {
 		return nil, nil
 	}
@@ -139,7 +145,7 @@ func (t *Tx) XGroupCreate(key, group []byte, last StreamID, entriesRead int64) (
 	if o.typ == None {
 		return false, ErrNoSuchKey
 	}
-	row := groupRow(nil, o.id, group)
+	row := groupRow(o.id, group)
 	if _, ok := t.getRow(row); ok {
 		return false, nil
 	}
@@ -158,9 +164,9 @@ func (t *Tx) XGroupDestroy(key, group []byte) (bool, error) {
 	}
 	o := g.o
 	e := t.edit(o, 1+g.members+2*g.pending)
-	e.drop(groupRow(nil, o.id, group), g.stored)
+	e.drop(groupRow(o.id, group), g.stored)
 	for _, kind := range []byte{kindConsumer, kindPending, kindPendingOf} {
-		e.dropAll(g.row(nil, kind))
+		e.dropAll(g.row(kind))
 	}
 	e.apply()
 	o.groups--
@@ -176,7 +182,7 @@ func (t *Tx) XEachGroup(key []byte, fn func(name []byte, g *StreamGroup) bool) e
 	if o == nil || o.groups == 0 {
 		return err
 	}
-	prefix := groupRow(nil, o.id, nil)
+	prefix := groupRow(o.id, nil)
 	var names [][]byte
 	var values [][]byte
 	t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
@@ -220,7 +226,7 @@ func (g *StreamGroup) consumer(name []byte) *consumer {
 		c = g.consumers[0]
 	}
 	if c == nil {
-		v, ok := g.t.getRow(g.consumerRow(nil, name))
+		v, ok := g.t.getRow(g.consumerRow(name))
 		if !ok {
 			return nil
 		}
@@ -288,7 +294,7 @@ func (g *StreamGroup) Leave(name []byte) (pending int64) {
 	}
 	e := g.t.edit(g.o, 2*c.Pending)
 	g.eachPendingRow(c, e.drop)
-	e.dropAll(g.pendingOfPrefix(nil, name))
+	e.dropAll(g.pendingOfPrefix(name))
 	e.apply()
 	pending, c.Pending, c.dead = c.Pending, 0, true
 	g.pending -= pending
@@ -303,7 +309,7 @@ const lookUpCost = 8
 // eachPendingRow calls fn with the group's rows of the entries that a consumer has. It
 // must keep neither key nor value.
 func (g *StreamGroup) eachPendingRow(c *consumer, fn func(key, value []byte)) {
-	all := g.row(nil, kindPending)
+	all := g.row(kindPending)
 	if c.Pending*lookUpCost > g.pending {
 		g.t.look(all, storage.EndOf(all), func(k, v []byte) bool {
 			if bytes.Equal(decodePending(StreamID{}, v).Consumer, c.Name) {
@@ -321,7 +327,7 @@ func (g *StreamGroup) eachPendingRow(c *consumer, fn func(key, value []byte)) {
 
 // Lookup gives a pending entry.
 func (g *StreamGroup) Lookup(id StreamID) (Pending, bool) {
-	v, ok := g.t.getRow(g.pendingRow(nil, id))
+	v, ok := g.t.getRow(g.pendingRow(id))
 	if !ok {
 		return Pending{}, false
 	}
@@ -342,7 +348,7 @@ func (p Pending) encode() []byte {
 // was given out. The consumer must have joined.
 func (g *StreamGroup) Give(p Pending) {
 	c := g.consumer(p.Consumer)
-	row := g.pendingRow(nil, p.ID)
+	row := g.pendingRow(p.ID)
 	old, had := g.t.getRow(row)
 	owner := []byte(nil)
 	if had {
@@ -355,7 +361,7 @@ func (g *StreamGroup) Give(p Pending) {
 			g.disown(owner, p.ID)
 		}
 		c.Pending++
-		g.t.putRow(g.o, g.pendingOfRow(nil, p.Consumer, p.ID), nil, false, nil)
+		g.t.putRow(g.o, g.pendingOfRow(p.Consumer, p.ID), nil, false, nil)
 	}
 	g.t.putRow(g.o, row, old, had, p.encode())
 	g.changed = true
@@ -365,12 +371,12 @@ func (g *StreamGroup) disown(owner []byte, id StreamID) {
 	if c := g.consumer(bytes.Clone(owner)); c != nil {
 		c.Pending--
 	}
-	g.t.dropRow(g.o, g.pendingOfRow(nil, owner, id), nil)
+	g.t.dropRow(g.o, g.pendingOfRow(owner, id), nil)
 }
 
 // Ack ends that an entry is pending, and says whether it was.
 func (g *StreamGroup) Ack(id StreamID) bool {
-	row := g.pendingRow(nil, id)
+	row := g.pendingRow(id)
 	old, had := g.t.getRow(row)
 	if !had {
 		return false
@@ -389,12 +395,12 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 		return
 	}
 	if consumer == nil {
-		g.t.ascendRows(g.pendingRow(nil, from), append(g.pendingRow(nil, to), 0), func(k, v []byte) bool {
+		g.t.ascendRows(g.pendingRow(from), append(g.pendingRow(to), 0), func(k, v []byte) bool {
 			return fn(decodePending(readStreamID(k[len(k)-16:]), v))
 		})
 		return
 	}
-	start, end := g.pendingOfRow(nil, consumer, from), append(g.pendingOfRow(nil, consumer, to), 0)
+	start, end := g.pendingOfRow(consumer, from), append(g.pendingOfRow(consumer, to), 0)
 	var ids []StreamID
 	for {
 		ids = ids[:0]
@@ -419,13 +425,13 @@ func (g *StreamGroup) EachPending(consumer []byte, from, to StreamID, fn func(p 
 		if !ok {
 			return
 		}
-		start = g.pendingOfRow(nil, consumer, next)
+		start = g.pendingOfRow(consumer, next)
 	}
 }
 
 // PendingSpan gives the lowest and the highest id of the pending entries, if there are any.
 func (g *StreamGroup) PendingSpan() (first, last StreamID) {
-	prefix := g.row(nil, kindPending)
+	prefix := g.row(kindPending)
 	one := func(id *StreamID) func(k, _ []byte) bool {
 		return func(k, _ []byte) bool {
 			*id = readStreamID(k[len(k)-16:])
@@ -439,7 +445,7 @@ func (g *StreamGroup) PendingSpan() (first, last StreamID) {
 
 // EachConsumer walks the stored consumers in order of their names.
 func (g *StreamGroup) EachConsumer(fn func(c Consumer) bool) {
-	prefix := g.row(nil, kindConsumer)
+	prefix := g.row(kindConsumer)
 	g.t.ascendRows(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 		return fn(decodeConsumer(k[len(prefix):], v))
 	})
@@ -456,13 +462,13 @@ func (g *StreamGroup) Entry(id StreamID) (fields [][]byte, ok bool) {
 
 // LoadPending is Tx.LoadAhead where each step is a Lookup or an Ack.
 func (g *StreamGroup) LoadPending(i int, ids []StreamID) {
-	g.t.loadAhead(i, len(ids), func(rows [][]byte, i int) [][]byte { return append(rows, g.pendingRow(nil, ids[i])) })
+	g.t.loadAhead(i, len(ids), func(rows [][]byte, i int) [][]byte { return append(rows, g.pendingRow(ids[i])) })
 }
 
 // LoadEntries is Tx.LoadAhead where each step asks for an Entry, and whether it is pending.
 func (g *StreamGroup) LoadEntries(i, n int, id func(i int) StreamID) {
 	g.t.loadAhead(i, n, func(rows [][]byte, i int) [][]byte {
-		return append(rows, entryRow(nil, g.o.id, id(i)), g.pendingRow(nil, id(i)))
+		return append(rows, entryRow(nil, g.o.id, id(i)), g.pendingRow(id(i)))
 	})
 }
 
@@ -472,7 +478,7 @@ func (g *StreamGroup) LoadFirstEntries(from StreamID, n int64) {
 		return
 	}
 	var rows [][]byte
-	g.t.rows.Ascend(g.pendingRow(nil, from), storage.EndOf(g.row(nil, kindPending)), func(k, _ []byte) bool {
+	g.t.rows.Ascend(g.pendingRow(from), storage.EndOf(g.row(kindPending)), func(k, _ []byte) bool {
 		rows = append(rows, entryRow(nil, g.o.id, readStreamID(k[len(k)-16:])))
 		return int64(len(rows)) < min(n, MostWanted)
 	})
@@ -486,7 +492,7 @@ func (g *StreamGroup) Close() {
 	}
 	be := binary.BigEndian
 	for _, c := range g.consumers {
-		row := g.consumerRow(nil, c.Name)
+		row := g.consumerRow(c.Name)
 		if c.dead {
 			if c.stored != nil {
 				g.t.dropRow(g.o, row, c.stored)
@@ -499,7 +505,7 @@ func (g *StreamGroup) Close() {
 		c.stored = v
 	}
 	v := g.encode()
-	g.t.putRow(g.o, groupRow(nil, g.o.id, g.name), g.stored, true, v)
+	g.t.putRow(g.o, groupRow(g.o.id, g.name), g.stored, true, v)
 	g.stored, g.changed = v, false
 	g.t.saveAside(g.o)
 }

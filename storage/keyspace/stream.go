@@ -49,8 +49,12 @@ func (id StreamID) Prev() (prev StreamID, ok bool) {
 }
 
 // String gives "ms-seq".
-func (id StreamID) String() string {
-	return string(strconv.AppendUint(append(strconv.AppendUint(nil, id.Ms, 10), '-'), id.Seq, 10))
+func (id StreamID) String() string { return string(id.Text()) }
+
+// Text is String in bytes.
+func (id StreamID) Text() []byte {
+	const usual = len("1795410000000-00")
+	return strconv.AppendUint(append(strconv.AppendUint(make([]byte, 0, usual), id.Ms, 10), '-'), id.Seq, 10)
 }
 
 func appendStreamID(b []byte, id StreamID) []byte {
@@ -72,6 +76,13 @@ const streamHead = 1 + 8 + 1
 
 func entryRow(b []byte, object uint64, id StreamID) []byte {
 	return appendStreamID(append(appendID(b, rowStream, object), '0'), id)
+}
+
+// entryRange gives the range of the rows of entries, both ids inclusive.
+func entryRange(object uint64, from, to StreamID) (start, end []byte) {
+	const size = streamHead + 16
+	both := entryRow(entryRow(make([]byte, 0, 2*size+1), object, from), object, to)
+	return cutRow(append(both, 0), size)
 }
 
 func encodeFields(fields [][]byte) []byte {
@@ -247,8 +258,7 @@ func (t *Tx) xwalk(o *object, from, to StreamID, reverse bool, fn func(id Stream
 	if to.Less(from) {
 		return
 	}
-	start := entryRow(nil, o.id, from)
-	end := append(entryRow(nil, o.id, to), 0)
+	start, end := entryRange(o.id, from, to)
 	visit := func(k, v []byte) bool { return fn(readStreamID(k[streamHead:]), v) }
 	if reverse {
 		t.descendRows(start, end, visit)
@@ -301,7 +311,7 @@ func (t *Tx) findFirst(o *object) {
 	if o.count == 0 {
 		return
 	}
-	start, end := entryRow(nil, o.id, was), append(entryRow(nil, o.id, MaxStreamID), 0)
+	start, end := entryRange(o.id, was, MaxStreamID)
 	t.ascendRows(start, end, func(k, _ []byte) bool {
 		o.first = readStreamID(k[streamHead:])
 		return false

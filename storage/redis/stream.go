@@ -104,7 +104,7 @@ func parseStop(arg []byte) (keyspace.StreamID, error) {
 	return parseEndID(arg, math.MaxUint64)
 }
 
-func streamIDReply(id keyspace.StreamID) command.Reply { return command.BulkString(id.String()) }
+func streamIDReply(id keyspace.StreamID) command.Reply { return command.Bulk(id.Text()) }
 
 func entryReply(id keyspace.StreamID, fields [][]byte) command.Reply {
 	values, _ := pack(fields).Array(nil) // an entry is never too large for a reply
@@ -114,7 +114,7 @@ func entryReply(id keyspace.StreamID, fields [][]byte) command.Reply {
 // packEntry is entryReply as one of many.
 func packEntry(out *command.Pack, id keyspace.StreamID, fields [][]byte) {
 	out.Group(2)
-	out.Bulk([]byte(id.String()))
+	out.Bulk(id.Text())
 	out.Group(len(fields))
 	for _, f := range fields {
 		out.Bulk(f)

@@ -272,7 +272,7 @@ func packPending(out *command.Pack, p keyspace.Pending, named bool, ms int64) {
 	} else {
 		out.Group(3)
 	}
-	out.Bulk([]byte(p.ID.String()))
+	out.Bulk(p.ID.Text())
 	if named {
 		out.Bulk(p.Consumer)
 	}

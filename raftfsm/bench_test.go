@@ -147,6 +147,13 @@ func BenchmarkQueues(b *testing.B) {
 			}
 			return command.New("XADD", "jobs", "0-*", "v", "value")
 		},
+		"limits": func(i int) command.Args { // 2000 users, of whom each has some 50 calls in his window
+			user := fmt.Sprint("user:", i/2*7919%2000)
+			if i%2 == 0 {
+				return command.New("ZREMRANGEBYSCORE", user, "0", fmt.Sprint(i-waiting))
+			}
+			return command.New("ZADD", user, fmt.Sprint(i), fmt.Sprint("call:", i))
+		},
 		"LMOVE": func(i int) command.Args {
 			switch step := max(i-waiting, 0); step % 3 {
 			case 1:

@@ -417,26 +417,37 @@ func (t *Tx) zrows(o *object, from, to []byte, reverse bool, fn func(member []by
 	}
 }
 
+// walkBody is zwalk for a small sorted set.
 func walkBody(body, from, to []byte, reverse bool, fn func(member []byte, score float64) bool) {
-	in := make([]Scored, 0, 64)
-	var place []byte
+	if reverse {
+		in := make([]Scored, 0, 64)
+		walkBody(body, from, to, false, func(m []byte, score float64) bool { in = append(in, Scored{m, score}); return true })
+		for _, s := range slices.Backward(in) {
+			if !fn(s.Member, s.Score) {
+				break
+			}
+		}
+		return
+	}
 	for rest := body; len(rest) > 0; {
-		head := rest[:8]
+		score := rest[:8]
 		var s Scored
 		s, rest = cutScored(rest)
-		place = append(append(place[:0], head...), s.Member...)
-		if bytes.Compare(place, from) >= 0 && (to == nil || bytes.Compare(place, to) < 0) {
-			in = append(in, s)
+		if isBelow(score, s.Member, from) {
+			continue
 		}
-	}
-	for i := range in {
-		if reverse {
-			i = len(in) - 1 - i
-		}
-		if !fn(in[i].Member, in[i].Score) {
+		if to != nil && !isBelow(score, s.Member, to) || !fn(s.Member, s.Score) {
 			return
 		}
 	}
+}
+
+// isBelow says whether <score 8><member> is below a place.
+func isBelow(score, member, place []byte) bool {
+	if order := bytes.Compare(score, place[:min(len(place), 8)]); order != 0 {
+		return order < 0
+	}
+	return bytes.Compare(member, place[8:]) < 0
 }
 
 // ZEachRank walks n members from rank start (from 0), counted from the lowest,

@@ -37,7 +37,8 @@ func load(tx *keyspace.Tx, key string, o object) (bool, error) {
 	found := false
 	err := tx.HEach([]byte(key), func(name, value []byte) bool {
 		found = true
-		o.set(string(name), string(value))
+		both := string(name) + string(value) // one allocation
+		o.set(both[:len(name)], both[len(name):])
 		return true
 	})
 	return found, err
@@ -80,10 +81,19 @@ func setHash(tx *keyspace.Tx, key string, fields ...field) error {
 
 // pairs gives names and values in turn, without those that are empty.
 func pairs(fields ...field) [][]byte {
-	out := make([][]byte, 0, 2*len(fields))
+	size := 0
+	for _, f := range fields {
+		size += len(f.name) + len(f.value)
+	}
+	out, room := make([][]byte, 0, 2*len(fields)), make([]byte, size)
+	take := func(text string) (b []byte) {
+		n := copy(room, text)
+		b, room = room[:n:n], room[n:]
+		return b
+	}
 	for _, f := range fields {
 		if f.value != "" {
-			out = append(out, []byte(f.name), []byte(f.value))
+			out = append(out, take(f.name), take(f.value))
 		}
 	}
 	return out

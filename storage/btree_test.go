@@ -133,7 +133,7 @@ func TestALoadedTreeCanBeChanged(t *testing.T) {
 	t.Parallel()
 	key := keyShapes()["numbers"]
 	for _, rows := range []int{0, 1, nodeLoad, nodeLoad + 1, nodeLoad * nodeLoad, nodeLoad*nodeLoad + 1, nodeLoad*(nodeLoad+1) + 1} {
-		l, m := newBtreeLoader(), mirrored{want: map[string][]byte{}}
+		l, m := new(btreeLoader), mirrored{want: map[string][]byte{}}
 		for i := range rows {
 			l.add(row{[]byte(key(2 * i)), noBytes})
 			m.want[key(2*i)] = noBytes

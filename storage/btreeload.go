@@ -2,7 +2,8 @@ package storage
 
 import "slices"
 
-// btreeLoader makes a tree of rows that come in order, in a fifth of the time that set takes for them.
+// btreeLoader makes a tree of rows that come in order, in a fraction of the time that set takes for them.
+// The zero loader has none yet.
 type btreeLoader struct {
 	owner   *owner
 	waiting []row  // for the next leaf
@@ -12,8 +13,6 @@ type btreeLoader struct {
 	rows    int
 }
 
-func newBtreeLoader() *btreeLoader { return &btreeLoader{owner: new(owner)} }
-
 // add takes a row whose key is above those before.
 func (l *btreeLoader) add(r row) {
 	if l.waiting = append(l.waiting, r); len(l.waiting) == nodeLoad {
@@ -22,6 +21,9 @@ func (l *btreeLoader) add(r row) {
 }
 
 func (l *btreeLoader) endLeaf() {
+	if l.owner == nil {
+		l.owner = new(owner)
+	}
 	leaf := &btreeNode{owner: l.owner}
 	leaf.fill(l.waiting)
 	l.leaves = append(l.leaves, leaf)

@@ -147,7 +147,7 @@ func readJournal(path string) (*journal, error) {
 // may have been one, and as many as the process before had room for.
 func decodeJournal(data []byte) (*journal, error) {
 	in := &slicer{b: data}
-	j, rows := new(journal), new(overlay)
+	j, loader := new(journal), new(overlayLoader)
 	copy(j.incarnation[:], in.take(incarnationSize))
 	if err := j.state.decode(in.take(stateSize)); err != nil {
 		return nil, errNoJournal
@@ -169,12 +169,13 @@ func decodeJournal(data []byte) (*journal, error) {
 				r.value = noBytes
 			}
 		}
-		rows.append(r)
+		loader.add(r)
 		last = r.key
 	}
 	if in.short || len(in.b) > 0 {
 		return nil, errNoJournal
 	}
+	rows := loader.done()
 	j.rows = &filing{of: rows, rows: rows.rows, bytes: rows.bytes} // nothing more is to be left out
 	return j, nil
 }

@@ -144,16 +144,6 @@ func (o *overlay) outlive(r row) {
 	}
 }
 
-// append is set for an overlay without an index that is filled in order, and by nothing else.
-func (o *overlay) append(r row) {
-	s := o.shelf(r.key)
-	s.placed.set(r)
-	s.rows++
-	s.peak++
-	o.rows++
-	o.bytes += int64(len(r.key)+len(r.value)) + runRowOverhead
-}
-
 // alone says whether a row is here and known to be in no layer below: it needs no tombstone.
 func (o *overlay) alone(key []byte) bool {
 	if o.index == nil {
@@ -228,6 +218,30 @@ func (o *overlay) eachAbove(fn func(r row) bool) {
 			})
 		}
 	}
+}
+
+// overlayLoader makes an overlay without an index of rows that come in order. It is not for writing.
+type overlayLoader struct {
+	shelves [256]btreeLoader
+	bytes   int64
+}
+
+func (l *overlayLoader) add(r row) {
+	l.shelves[r.key[0]].add(r)
+	l.bytes += int64(len(r.key)+len(r.value)) + runRowOverhead
+}
+
+func (l *overlayLoader) done() *overlay {
+	o := &overlay{bytes: l.bytes}
+	for kind := range l.shelves {
+		if rows := l.shelves[kind].done(); rows.rows > 0 {
+			s := newShelf()
+			s.placed, s.rows, s.peak = rows, rows.rows, rows.rows
+			o.shelves[kind] = s
+			o.rows += s.rows
+		}
+	}
+	return o
 }
 
 func (r row) size() int64 { return int64(len(r.key)+len(r.value)) + rowOverhead }

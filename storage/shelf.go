@@ -196,7 +196,7 @@ func (s *shelf) fill(n int) {
 
 // placeAnew makes another tree of the rows that are in order and changes to them.
 func (s *shelf) placeAnew(recent *changes) {
-	made := newBtreeLoader()
+	var made btreeLoader
 	var old btreeCursor
 	more := old.seek(&s.placed, nil)
 	for c := range recent.sorted {

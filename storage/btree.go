@@ -7,7 +7,7 @@ import "slices"
 //
 // The zero tree is empty. Several may read at the same time, while nobody writes.
 type btree struct {
-	root  *btreeNode // nil: no rows. No other leaf is empty
+	root  *btreeNode // nil: no rows. No leaf is empty
 	rows  int
 	owner *owner // nil: it has no node of its own
 }
@@ -94,6 +94,9 @@ func (t *btree) setBelow(n *btreeNode, r row) (bound []byte, right *btreeNode) {
 
 // delete removes a row, if it is there.
 func (t *btree) delete(key []byte) {
+	if t.root == nil {
+		return
+	}
 	if t.deleteBelow(t.ownRoot(), key); t.rows == 0 {
 		t.root = nil
 		return

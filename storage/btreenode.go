@@ -11,8 +11,8 @@ import (
 //
 // A key lies wherever in memory its row was made, and to fetch it costs as much as a hundred
 // instructions. So a node holds what its keys begin with, and of each the next bytes as a
-// number; a search fetches a key only where these are equal. (Graefe, "Modern B-Tree
-// Techniques", 3.5 and 3.6: prefix truncation, and "poor man's normalized keys".)
+// number; a search fetches a key only where these are equal. Databases know the two as prefix
+// truncation and "poor man's normalized keys".
 type btreeNode struct {
 	cells  [nodeWidth]cell // in no order: they stay where they are when others come and go
 	kids   []*btreeNode    // one more than bounds; nil: it is a leaf

@@ -164,13 +164,9 @@ func (s *shelf) lookUp(key []byte) *change {
 	return s.byKey[string(key)]
 }
 
-const (
-	// fewToSort is how many changes go into the tree as they came. More are sorted first, so
-	// that each node is fetched once.
-	fewToSort = 256
-	// anewPart is what part of a tree's rows such changes must be for it to be made anew.
-	anewPart = 6
-)
+// fewToSort is how many changes go into the tree as they came. More are sorted first, so
+// that each node is fetched once.
+const fewToSort = 256
 
 // fill brings the n oldest changes in order.
 func (s *shelf) fill(n int) {
@@ -185,7 +181,7 @@ func (s *shelf) fill(n int) {
 			s.place(recent.at(i))
 		}
 		s.recent.reuse(recent)
-	case n < s.placed.rows/anewPart:
+	case n < s.placed.rows: // to make it anew fetches all of its keys
 		for c := range recent.sorted {
 			s.place(c)
 		}

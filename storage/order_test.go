@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"maps"
 	"runtime"
 	"sync"
 	"testing"
@@ -237,5 +238,34 @@ func TestACrowdOfReadersSortsOnce(t *testing.T) {
 	}
 	if one, crowd := allocated(1), allocated(16); crowd > one*3/2 {
 		t.Errorf("one reader takes %d KB, a crowd %d", one>>10, crowd>>10)
+	}
+}
+
+// A command changes thousands of an object's rows at once, twice, and the second time it is undone.
+func TestManyChangesAreInOrderWhenTheyAreMade(t *testing.T) {
+	t.Parallel()
+	db, want := tempDB(t, Options{}), map[string]string{}
+	setAll(db, 1)
+	var some, all []Row
+	for i := range orderRows {
+		key := fmt.Appendf(nil, "k%05d", i*7%orderRows)
+		all = append(all, Row{Key: key})
+		if i%3 == 0 {
+			some = append(some, Row{Key: key})
+			continue
+		}
+		some, want[string(key)] = append(some, Row{key, []byte("2")}), "2"
+	}
+	entry(db, func(b *Batch) {
+		b.Change(some)
+		if n := db.active.shelves['k'].recent.n; n > 0 {
+			t.Errorf("%d changes are left to the next one who walks", n)
+		}
+		before := b.Mark()
+		b.Change(all)
+		b.RollbackTo(before)
+	})
+	if got := dbContents(t, db); !maps.Equal(got, want) {
+		t.Errorf("there are %d rows, want %d, or there are others", len(got), len(want))
 	}
 }

@@ -50,8 +50,8 @@ func (s *Server) deliveries(ctx context.Context, c *call, in *PathID) (*reply[de
 	return answer(out), err
 }
 
-// wait counts the events that a webhook has still to get. One that is disabled
-// has no place in the stream, and gets none.
+// wait counts the events that a webhook has still to get. One that was never
+// enabled has no place in the stream.
 func (d *deliveryState) wait(tx *keyspace.Tx, site string, doc core.ConfigDocument) error {
 	cursor, placed, err := core.ConsumerCursor(tx, site, webhookConsumer+doc.ID)
 	if err != nil || !placed {

@@ -46,8 +46,8 @@ func (d *dispatcher) begin(ctx context.Context) (from int64, ok bool) {
 	return 0, false
 }
 
-func (d *dispatcher) place(ctx context.Context) (from int64, err error) {
-	var known bool
+// durable gives the cursor as it is stored, or else the end of the stream, and notes the epoch that this is of.
+func (d *dispatcher) durable() (from int64, known bool, err error) {
 	err = d.store.View(func(tx *keyspace.Tx) (err error) {
 		if d.epoch, err = core.Epoch(tx); err != nil {
 			return err
@@ -60,17 +60,26 @@ func (d *dispatcher) place(ctx context.Context) (from int64, err error) {
 		from, err = core.LastEvent(tx, d.site)
 		return err
 	})
+	return from, known, err
+}
+
+func (d *dispatcher) place(ctx context.Context) (int64, error) {
+	from, known, err := d.durable()
 	if err != nil || known {
 		return from, err
 	}
 	if from, err = d.birth(from); err != nil {
 		return 0, err
 	}
-	err = d.propose(ctx, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: from}.Args()})[0]
+	err = d.setCursor(ctx, from)
 	if err == nil {
 		d.log.Info("a new consumer begins", "after", from)
 	}
 	return from, err
+}
+
+func (d *dispatcher) setCursor(ctx context.Context, seq int64) error {
+	return d.propose(ctx, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: seq}.Args()})[0]
 }
 
 var errRestored = errors.New("the group's state was replaced: its events have other numbers now")
@@ -103,11 +112,7 @@ func (d *dispatcher) birth(last int64) (int64, error) {
 		return last, nil
 	}
 	for to := last; to > 0 && to > last-lookBack; to -= readChunk {
-		var events []core.Event
-		err := d.store.View(func(tx *keyspace.Tx) (err error) {
-			events, err = core.ReadEvents(tx, d.site, max(to-readChunk, 0), readChunk)
-			return err
-		})
+		events, err := d.events(max(to-readChunk, 0), readChunk)
 		if err != nil {
 			return 0, err
 		}
@@ -137,8 +142,7 @@ func (d *dispatcher) acknowledge(ctx context.Context, now time.Time) {
 	}
 	cursor := d.window.cursor()
 	d.ackAt = now.Add(d.options.AckInterval)
-	err := d.propose(ctx, []command.Args{core.EventAck{Site: d.site, Consumer: d.consumer.Name, Seq: cursor}.Args()})[0]
-	if err != nil {
+	if err := d.setCursor(ctx, cursor); err != nil {
 		d.ackAt = now.Add(max(again, d.options.AckInterval))
 		if ctx.Err() == nil {
 			d.log.Warn("writing the cursor", "seq", cursor, "error", err)

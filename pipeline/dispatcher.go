@@ -54,6 +54,12 @@ type result struct {
 
 // run dispatches until ctx ends and its attempts have returned.
 func (d *dispatcher) run(ctx context.Context) {
+	if d.consumer.Paused {
+		d.keepPlace(ctx)
+		return
+	}
+	d.counters = newCounters(d.options.Metrics, d.site, d.consumer.Name)
+	defer d.counters.close()
 	from, ok := d.begin(ctx)
 	if !ok {
 		return
@@ -109,12 +115,8 @@ func (d *dispatcher) end(ctx context.Context) {
 // read fills the window with what the stream has.
 func (d *dispatcher) read(now time.Time) {
 	for d.more && !now.Before(d.readAt) && d.hasRoom() {
-		var events []core.Event
 		limit := int(min(readChunk, d.options.ReadAhead-d.window.ahead()))
-		err := d.store.View(func(tx *keyspace.Tx) (err error) {
-			events, err = core.ReadEvents(tx, d.site, d.window.last, limit)
-			return err
-		})
+		events, err := d.events(d.window.last, limit)
 		if err != nil {
 			d.log.Error("reading events", "error", err)
 			d.readAt = now.Add(time.Second)
@@ -125,6 +127,15 @@ func (d *dispatcher) read(now time.Time) {
 			d.take(&events[i])
 		}
 	}
+}
+
+// events reads some of the stream.
+func (d *dispatcher) events(after int64, limit int) (events []core.Event, err error) {
+	err = d.store.View(func(tx *keyspace.Tx) (err error) {
+		events, err = core.ReadEvents(tx, d.site, after, limit)
+		return err
+	})
+	return events, err
 }
 
 func (d *dispatcher) hasRoom() bool {

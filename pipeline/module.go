@@ -28,6 +28,10 @@ type Consumer struct {
 	// Version stands for its settings. When it changes, the consumer is
 	// stopped and started again with the new ones, from its cursor.
 	Version string
+	// Paused: it is given nothing, and needs none of the fields below. If it has a
+	// cursor, it keeps that and its dead letters, and events wait for it until they
+	// are as old as Options.Horizon.
+	Paused bool
 	// Wants says which events it is to handle; the others are passed over.
 	Wants func(e *core.Event) bool
 	// Begins recognises the event that the consumer came with: one without a

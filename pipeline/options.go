@@ -19,9 +19,10 @@ type Options struct {
 	// Default 0.2.
 	Jitter float64
 	// Horizon is the age after which an event is given up when its consumer,
-	// or its lane, has been failing for Grace. Default: the sum of Retry.
+	// or its lane, has been failing for Grace, and after which it waits for no
+	// consumer that is paused. Default: the sum of Retry.
 	Horizon time.Duration
-	// Grace: see Horizon. Default one hour.
+	// Grace: see Horizon. As often the cursor of a paused consumer is moved. Default one hour.
 	Grace time.Duration
 
 	// BreakAfter is how many failures in a row open a consumer's circuit: it

@@ -294,9 +294,7 @@ func (s *supervisor) start(site string, c Consumer, old *worker) {
 		if old != nil {
 			<-old.done
 		}
-		counters := newCounters(s.options.Metrics, site, c.Name)
-		defer counters.close()
-		d := &dispatcher{site: site, consumer: c, store: s.store, options: &s.options, counters: counters, log: log, wake: w.wake}
+		d := &dispatcher{site: site, consumer: c, store: s.store, options: &s.options, log: log, wake: w.wake}
 		d.run(ctx)
 		if w.forget.Load() && s.ctx.Err() == nil {
 			s.forget(site, c.Name)

@@ -565,6 +565,34 @@ func TestConsumersComeAndGo(t *testing.T) {
 	}
 }
 
+// TestEventsWaitForAPausedConsumerSoLong: its cursor moves over those that are older than the horizon, more
+// than are read at a time, and over no others.
+func TestEventsWaitForAPausedConsumerSoLong(t *testing.T) {
+	g := pipelinetest.NewGroup(t)
+	g.Site(t, "shop")
+	g.Do(t, core.EventAck{Site: "shop", Consumer: "test.one", Seq: 0}.Args())
+	talk(t, g, 5, 30)
+	old := int64(len(g.Events(t, "shop")))
+	g.Later(24 * time.Hour) // so what comes now is young for the whole test
+	g.Say(t, "v0", "news")
+
+	o := fast()
+	o.Horizon, o.Grace = time.Millisecond, time.Millisecond
+	m := &module{consumers: []pipeline.Consumer{{Name: "test.one", Version: "1", Paused: true}}}
+	lead(t, g, o, m)
+	pipelinetest.Eventually(t, "the old ones are passed over", func() bool { seq, _ := g.Cursor(t, "shop", "test.one"); return seq >= old })
+
+	r := newReceiver(nil)
+	m.set(t, g, pipeline.Consumer{Name: "test.one", Version: "2", Wants: all, Handler: r})
+	expect(t, g, r, old)
+	if got, want := len(r.has()), len(g.Events(t, "shop"))-int(old); got != want {
+		t.Errorf("it got %d events, want %d", got, want)
+	}
+	if dead := g.DeadLetters(t, "shop", "test.one"); len(dead) > 0 {
+		t.Errorf("dead letters: %+v", dead)
+	}
+}
+
 // TestNewSites: a site that is made while the runner runs is served too.
 func TestNewSites(t *testing.T) {
 	r := newReceiver(nil)

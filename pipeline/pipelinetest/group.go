@@ -208,6 +208,13 @@ func (g *Group) Cursor(t testing.TB, site, consumer string) (seq int64, ok bool)
 	return seq, ok
 }
 
+// Later sets the group's clock ahead.
+func (g *Group) Later(by time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.state.Now += by.Milliseconds()
+}
+
 // DeadLetters gives the dead letters of a consumer, newest first.
 func (g *Group) DeadLetters(t testing.TB, site, consumer string) []core.DeadLetter {
 	t.Helper()

@@ -124,7 +124,7 @@ func retryAfter(header string, now time.Time) time.Duration {
 }
 
 // disable stores the document with "enabled": false, unless somebody changed
-// it meanwhile. That also ends the consumer, and drops its cursor.
+// it meanwhile. That pauses the consumer.
 func (p *endpoint) disable(ctx context.Context) {
 	if !p.gone.CompareAndSwap(false, true) {
 		return

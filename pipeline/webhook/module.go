@@ -23,7 +23,7 @@ const name = "webhook"
 // concurrency is how many deliveries an endpoint gets at a time.
 const concurrency = 8
 
-// Module makes a consumer of every enabled webhook.
+// Module makes a consumer of every webhook.
 type Module struct {
 	store   pipeline.Store
 	metrics *metrics.Set
@@ -64,8 +64,8 @@ type config struct {
 	AllowPrivate   bool     `json:"allow_private"`
 }
 
-// Consumers gives a consumer for every enabled webhook. A document that
-// cannot be read is left out and does not stop the others; the log says so.
+// Consumers gives a consumer for every webhook. One that is disabled is paused, and so
+// is one whose document cannot be used, which does not stop the others; the log says so.
 func (m *Module) Consumers(tx *keyspace.Tx, site core.Site) ([]pipeline.Consumer, error) {
 	docs, err := core.SiteConfig(tx, site.ID, rules.KindWebhooks)
 	if err != nil {
@@ -77,28 +77,28 @@ func (m *Module) Consumers(tx *keyspace.Tx, site core.Site) ([]pipeline.Consumer
 	}
 	var out []pipeline.Consumer
 	for _, doc := range docs {
-		c, enabled, err := m.consumer(site.ID, epoch, doc)
+		c, err := m.consumer(site.ID, doc)
 		if err != nil {
 			m.log.Error("a webhook that cannot be used", "site", site.ID, "webhook", doc.ID, "error", err)
-			continue
+			c.Paused = true
 		}
-		if enabled {
-			out = append(out, c)
-		}
+		c.Name, c.Version = name+"."+doc.ID, fmt.Sprintf("%d/%s", doc.Rev, epoch)
+		out = append(out, c)
 	}
 	return out, nil
 }
 
-func (m *Module) consumer(site, epoch string, doc core.ConfigDocument) (c pipeline.Consumer, enabled bool, err error) {
+// consumer gives all but the name and the version.
+func (m *Module) consumer(site string, doc core.ConfigDocument) (c pipeline.Consumer, err error) {
 	var conf config
 	if err := json.Unmarshal(doc.Document, &conf); err != nil {
-		return c, false, fmt.Errorf("decoding the document: %w", err)
+		return c, fmt.Errorf("decoding the document: %w", err)
 	}
 	if conf.Enabled != nil && !*conf.Enabled {
-		return c, false, nil
+		return pipeline.Consumer{Paused: true}, nil
 	}
 	if conf.URL == "" {
-		return c, false, errors.New("it has no url")
+		return c, errors.New("it has no url")
 	}
 	end := &endpoint{
 		store: m.store, site: site, id: doc.ID, rev: doc.Rev,
@@ -113,21 +113,14 @@ func (m *Module) consumer(site, epoch string, doc core.ConfigDocument) (c pipeli
 		}
 		key, err := parseSecret(secret)
 		if err != nil {
-			return c, false, err
+			return c, err
 		}
 		end.keys = append(end.keys, key)
 	}
 	if len(end.keys) == 0 {
-		return c, false, errors.New("it has no secret")
+		return c, errors.New("it has no secret")
 	}
-	return pipeline.Consumer{
-		Name:        name + "." + doc.ID,
-		Version:     fmt.Sprintf("%d/%s", doc.Rev, epoch),
-		Wants:       wants(conf.Events),
-		Begins:      stored(doc),
-		Concurrency: concurrency,
-		Handler:     end,
-	}, true, nil
+	return pipeline.Consumer{Wants: wants(conf.Events), Begins: stored(doc), Concurrency: concurrency, Handler: end}, nil
 }
 
 // wants tells the events that an endpoint is to get.

@@ -324,8 +324,8 @@ func TestAnEventKeepsItsIDOverARestore(t *testing.T) {
 	}
 }
 
-// TestGone: 410 disables the webhook, which drops its cursor. Enabled again,
-// it begins there.
+// TestGone: 410 disables the webhook. Enabled again, under another leader, it gets what was
+// refused and what has happened since, and has its dead letters still.
 func TestGone(t *testing.T) {
 	var back atomic.Bool
 	r := newReceiver(t, func(w http.ResponseWriter, _ delivery) bool {
@@ -335,20 +335,29 @@ func TestGone(t *testing.T) {
 		return back.Load()
 	})
 	g := newShop(t)
-	lead(t, g, fast())
-	hook(t, g, "crm", r.URL, nil)
+	born := hook(t, g, "crm", r.URL, nil)
+	g.Do(t, core.EventAck{Site: "shop", Consumer: "webhook.crm", Seq: born}.Args())
+	g.Do(t, core.EventDead{Site: "shop", Consumer: "webhook.crm", Seq: born, Reason: "answered 500"}.Args())
+	stop := lead(t, g, fast())
 	talk(t, g, "v", 1, 3)
 	pipelinetest.Eventually(t, "it is disabled", func() bool { return !enabled(t, g, "crm") })
-	pipelinetest.Eventually(t, "its cursor is gone", func() bool { _, ok := g.Cursor(t, "shop", "webhook.crm"); return !ok })
+	stop()
 
+	lead(t, g, fast())
+	witness := newReceiver(t, nil) // what he is given, the leader has looked at
+	since := hook(t, g, "witness", witness.URL, nil)
 	back.Store(true)
-	born := hook(t, g, "crm", r.URL, nil)
+	g.Say(t, "v0", "anybody there?")
+	expect(t, g, witness, since)
+	if got := r.got(); len(got) > 0 {
+		t.Errorf("while it was disabled it got %v", got)
+	}
+
+	hook(t, g, "crm", r.URL, nil)
 	g.Say(t, "v0", "are you back?")
 	expect(t, g, r, born)
-	for seq := range r.got() {
-		if seq <= born {
-			t.Errorf("event %d is from before it was enabled again", seq)
-		}
+	if dead := g.DeadLetters(t, "shop", "webhook.crm"); len(dead) != 1 {
+		t.Errorf("its dead letters are %+v", dead)
 	}
 }
 
@@ -475,7 +484,7 @@ func TestRemovedAndUnusable(t *testing.T) {
 	g.Do(t, command.New("SITE.UNSET", "shop", "webhooks", "gone"))
 	pipelinetest.Eventually(t, "the cursor is gone", func() bool { _, ok := g.Cursor(t, "shop", "webhook.gone"); return !ok })
 	if _, ok := g.Cursor(t, "shop", "webhook.off"); ok {
-		t.Error("a disabled webhook has a cursor")
+		t.Error("a webhook that was never enabled has a cursor")
 	}
 	g.Chat(t, "shop", "v")
 	expect(t, g, r, born)

@@ -110,7 +110,8 @@ export function Deliveries({ desk, id, enabled }: { desk: Desk; id: string; enab
       {state instanceof ApiError && <p class="wrong">{error(state)}</p>}
       {state && !(state instanceof ApiError) && (
         <>
-          <p>{state.since ? t("webhook.pending", { n: state.pending, since: clock.full(state.since) }) : t(enabled ? "webhook.done" : "webhook.off")}</p>
+          {!enabled && <p>{t("webhook.off")}</p>}
+          {state.since ? <p>{t("webhook.pending", { n: state.pending, since: clock.full(state.since) })}</p> : enabled && <p>{t("webhook.done")}</p>}
           {state.dead.length > 0 && <h4>{t("webhook.dead")}</h4>}
           <ul>
             {state.dead.map((d) => (

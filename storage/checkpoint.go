@@ -199,7 +199,7 @@ const (
 // steps gives those that fit the disk, and the time that there is. The caller holds disk.
 func (db *DB) steps() steps {
 	s := db.opt.steps
-	s.pages = db.stride.shorten(db.unhurried(s.pages), db.pressed())
+	s.pages = db.stride.shorten(db.unhurried(s.pages), db.urgent())
 	return s
 }
 
@@ -207,12 +207,17 @@ func (db *DB) steps() steps {
 // of them, and on a fast disk whole steps take ten times as long as it does by itself. Shorter ones gain nothing more.
 const leisureShare = 4
 
-// unhurried gives how many of the usual pages or rows a transaction writes: the more, the shorter rests become (see pause).
+// unhurried gives how many of the usual pages or rows a transaction writes: the more, the shorter rests become (see pause),
+// but for a lull.
 func (db *DB) unhurried(usual int) int {
 	if db.awaited() {
 		return usual
 	}
-	return max(int(float64(usual)*min(1-db.room(), 1)), usual/leisureShare, 1)
+	least := max(usual/leisureShare, 1)
+	if db.lull.lasts() {
+		return least
+	}
+	return max(int(float64(usual)*min(1-db.room(), 1)), least)
 }
 
 // ofAnyPages gives steps for rows that have been counted out already.
@@ -230,7 +235,7 @@ const hasteFactor = 16
 // most is what the next transaction writes at most.
 func (w *writing) most() steps {
 	most := w.db.steps()
-	if w.db.pressed() {
+	if w.db.urgent() {
 		most.bytes = max(most.bytes, hasteFactor*w.db.opt.steps.bytes)
 	}
 	return most
@@ -291,6 +296,7 @@ func (w *writing) writeInSteps() error {
 		}
 		return nil
 	})
+	db.lull.end() // nobody knows how long the garbage will take
 	if err != nil {
 		return err
 	}
@@ -330,6 +336,7 @@ func (w *writing) step(rows []row) (n int, err error) {
 	w.db.mirror(rows[:n])
 	w.db.remember(rows[:n])
 	w.db.pace.filed(n)
+	w.db.noteRace()
 	w.db.crash("checkpoint-step")
 	if err := w.useAgain(); err != nil {
 		return n, err

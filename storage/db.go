@@ -214,6 +214,7 @@ type DB struct {
 	compaction atomic.Bool    // one is under way
 	writing    atomic.Bool    // a checkpoint is being written
 	pace       pace           // of it
+	lull       lull           // of the writers beside it
 
 	outline      outline
 	overlayBytes atomic.Int64

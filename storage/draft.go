@@ -47,7 +47,7 @@ func (db *DB) draft(what string, fn func(tx *bbolt.Tx) error) error {
 // mayDraft says whether there is a state to go back to, and free pages enough to keep it for one more step.
 func (db *DB) mayDraft() bool {
 	f, step := db.file, int64(db.opt.steps.pages)
-	if db.pressed() {
+	if db.urgent() {
 		step *= hasteFactor
 	}
 	return f.listSum != nil && f.kept()+step <= f.freePages()/db.opt.draftShare && !db.spareList()

@@ -42,6 +42,12 @@ func (p *pace) advance(work int) {
 	p.done += work
 }
 
+func (p *pace) progress() (done, total int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.done, p.total
+}
+
 // sincePressed is which part of what was left when writers began to press, or is
 // left now if they do only just, is done.
 func (p *pace) sincePressed(press bool) (part float64) {
@@ -69,8 +75,10 @@ const headStart = 1.0 / 4
 func (db *DB) Outrun(beyond int64) bool {
 	part := db.pace.sincePressed(db.pressed())
 	active, may, most := db.used(beyond)
-	if most <= max(beyond/2, 1) { // the checkpoint alone has all that, or nearly: the next write may be as large
-		return true
+	full := most <= max(beyond/2, 1) // the checkpoint alone has all that, or nearly: the next write may be as large
+	outrun := full || float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)
+	if outrun {
+		db.lull.end()
 	}
-	return float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)
+	return outrun
 }

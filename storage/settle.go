@@ -123,11 +123,12 @@ const (
 )
 
 // pause rests after a step of a checkpoint that took as long as worked: eight
-// times as long while there is time, and not at all under pressure, or when
-// somebody waits for the end of it.
+// times as long while there is time, under pressure only as long as a lull allows,
+// and not at all when somebody waits for the end of it.
 func (db *DB) pause(worked time.Duration) {
-	if room := db.room(); room > 0 {
-		db.rest(time.Duration(float64(worked) * restFactor * room))
+	_, rests := db.lull.state()
+	if rests = max(rests, restFactor*db.room()); rests > 0 {
+		db.rest(time.Duration(float64(worked) * rests))
 	}
 }
 

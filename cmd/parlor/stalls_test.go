@@ -85,7 +85,7 @@ func TestStallFigures(t *testing.T) {
 	}
 	phases.set("")
 	phases.until(t, func(now string) bool { return now == "quiet" })
-	phases.report(t, w.stop(), disk(), clock())
+	phases.report(t, w.stop(), disk(), clock(), "checkpoint", "long reads", "deleting", "many free", "compaction", "snapshot")
 }
 
 // replaceFollower has a new node receive the table in the place of another.
@@ -477,14 +477,15 @@ func usualP99(writes []sample) time.Duration {
 	return each[len(each)/2]
 }
 
-func (p *phases) report(t *testing.T, writes, disk, clock []sample) {
+// report tells of the quiet time and of some other phases.
+func (p *phases) report(t *testing.T, writes, disk, clock []sample, others ...string) {
 	t.Helper()
 	written, synced, woken := p.split(writes), p.split(disk), p.split(clock)
 	quiet := written["quiet"]
 	if len(quiet) == 0 {
 		t.Fatal("there was no quiet time to compare with")
 	}
-	for _, what := range []string{"quiet", "checkpoint", "long reads", "deleting", "many free", "compaction", "snapshot"} {
+	for _, what := range append([]string{"quiet"}, others...) {
 		all := written[what]
 		if len(all) == 0 {
 			t.Logf("%-11s nothing was written", what)

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -77,6 +78,8 @@ type run struct {
 	name  []byte // and its name
 
 	left      int             // items of the entry behind the one that runs
+	behind    []Item          // those of them that are in the window
+	rehearsed int             // commands with lower numbers have been, or need not be
 	replies   []command.Reply // see roomFor
 	lap       time.Duration   // when the request of this node before this one was done; 0: there is none
 	answered  int64           // bytes of replies to writes of the entry
@@ -123,6 +126,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 			f.window.load(n, f.cfg.Table, x.tx)
 		}
 		for i := range f.window.items[:n] {
+			x.behind = f.window.items[i+1 : n]
 			if err := x.item(&f.window.items[i]); err != nil {
 				return err
 			}
@@ -159,7 +163,7 @@ func (x *run) item(it *Item) error {
 	if err != nil || !fresh {
 		return err
 	}
-	mine := it.Origin == f.cfg.Node && it.Boot >= f.cfg.Boot && f.cfg.Waiter != nil && !f.replaying
+	mine := f.awaited(it)
 	x.request, x.read, x.looked = 0, 0, keyspace.Tally{}
 	if mine {
 		x.request = it.Seq
@@ -186,6 +190,11 @@ func (x *run) item(it *Item) error {
 	return nil
 }
 
+// awaited says whether somebody on this node waits for the replies to a request.
+func (f *FSM) awaited(it *Item) bool {
+	return it.Origin == f.cfg.Node && it.Boot >= f.cfg.Boot && f.cfg.Waiter != nil && !f.replaying
+}
+
 // commands runs those of a request, of which the first has that number in the entry. If there is no memory or time for a write,
 // none is done: they may count on each other, as a DEL does on the COPY before it.
 func (x *run) commands(first int, req *command.Request, result *command.Result) error {
@@ -201,6 +210,7 @@ func (x *run) commands(first int, req *command.Request, result *command.Result) 
 		for len(selects) > 0 && selects[0].Before <= i {
 			x.db, selects = selects[0].DB, selects[1:]
 		}
+		waits := x.batch.Waits()
 		reply, err := x.command(first+i, args)
 		if err != nil {
 			return err
@@ -214,6 +224,7 @@ func (x *run) commands(first int, req *command.Request, result *command.Result) 
 		if x.request != 0 {
 			result.Replies[i] = reply
 		}
+		x.lookAhead(req, i, x.batch.Waits() != waits)
 	}
 	return nil
 }
@@ -302,9 +313,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	x.tx.Forget()
 	x.tx.Answering(!write)
 	x.tx.Select(spec.Database(x.db))
-	// Each command has its own sequence: what one draws does not depend on
-	// whether those before it ran.
-	f.source.Seed(x.seed, uint64(op)*0x9e3779b97f4a7c15)
+	x.seedFor(&f.source, op)
 	var reply command.Reply
 	var err, refusal error
 	run := func() { reply, err = spec.Run(&f.call, args) }
@@ -336,6 +345,10 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	}
 	return reply, f.checkLevel()
 }
+
+// seedFor gives a command its own sequence: what it draws does not depend on
+// whether those before it ran.
+func (x *run) seedFor(source *rand.PCG, op int) { source.Seed(x.seed, uint64(op)*0x9e3779b97f4a7c15) }
 
 // admit says whether a request runs.
 func (f *FSM) admit(r storage.Reader, it *Item) (bool, error) {

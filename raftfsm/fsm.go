@@ -81,6 +81,7 @@ type FSM struct {
 	replaying bool                             // entries whose requests were answered before
 	budgetOf  func(*keyspace.Tx) keyspace.Cost // command.BudgetOf, but for tests
 	mostRead  int                              // keyspace.MaxReply, but for tests
+	wary      int                              // for so many more commands a wait for the disk has the next ones rehearsed
 
 	applied atomic.Uint64
 	level   atomic.Int64 // as readers see it; the state machine's own is in call

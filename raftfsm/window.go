@@ -46,9 +46,17 @@ func (w *window) load(n int, table *command.Table, tx *keyspace.Tx) {
 	tx.Load(wanted)
 }
 
-// wants appends what a command will ask for; if it is a read, only where reads are carried out.
-func wants(wanted []keyspace.Wanted, table *command.Table, db uint8, args [][]byte, reads bool) []keyspace.Wanted {
+// carriedOut gives a command if this node will run it: a read only where reads are carried out.
+func carriedOut(table *command.Table, args [][]byte, reads bool) *command.Spec {
 	if spec := table.Find(args[0]); spec != nil && (reads || spec.Is(command.Write)) {
+		return spec
+	}
+	return nil
+}
+
+// wants appends what a command will ask for on this node.
+func wants(wanted []keyspace.Wanted, table *command.Table, db uint8, args [][]byte, reads bool) []keyspace.Wanted {
+	if spec := carriedOut(table, args, reads); spec != nil {
 		return spec.Wants(wanted, db, args)
 	}
 	return wanted

@@ -25,6 +25,7 @@ type Batch struct {
 	rooms []roomChange
 	noted [RoomCount]bool
 	given int64 // see Given
+	waits int   // see Waits
 	// uncounted is how many of undo were there when a range was last counted: they do not say what
 	// they have done to it.
 	uncounted int
@@ -70,30 +71,32 @@ func (b *Batch) Get(key []byte) (value []byte, ok bool) {
 func (db *DB) written(key []byte) []byte {
 	value, ok := db.recent.get(key)
 	if !ok {
-		value, _ = db.base.rows.Get(key, patience{})
+		value, _ = db.base.rows.Get(key, db.batch.patience())
 	}
 	return value
 }
+
+func (b *Batch) patience() patience { return patience{waits: &b.waits} }
 
 // Cold implements Loader.
 func (b *Batch) Cold() bool { return b.db.base.rows.tree.cold() }
 
 // Load implements Loader.
-func (b *Batch) Load(keys [][]byte) { b.db.base.load(keys, b.db.aboveFile, patience{}) }
+func (b *Batch) Load(keys [][]byte) { b.db.base.load(keys, b.db.aboveFile, b.patience()) }
 
 // Ascend implements Reader. What it hands to fn lives on.
 func (b *Batch) Ascend(from, to []byte, fn func(key, value []byte) bool) {
-	b.db.view.ascend(from, to, walk{lasting: true}, fn)
+	b.db.view.ascend(from, to, walk{lasting: true, patience: b.patience()}, fn)
 }
 
 // Descend implements Reader. What it hands to fn lives on.
 func (b *Batch) Descend(from, to []byte, fn func(key, value []byte) bool) {
-	b.db.view.descend(from, to, walk{lasting: true}, fn)
+	b.db.view.descend(from, to, walk{lasting: true, patience: b.patience()}, fn)
 }
 
 // Look implements Writer.
 func (b *Batch) Look(from, to []byte, fn func(key, value []byte) bool) {
-	b.db.view.ascend(from, to, walk{}, fn)
+	b.db.view.ascend(from, to, walk{patience: b.patience()}, fn)
 }
 
 // Set implements Writer. It panics if the key is empty or a limit is

@@ -33,8 +33,10 @@ type pager interface {
 // patience is what a reader does about pages that are on the disk only. With the zero value
 // he waits before all others, who wait for him: he holds the table's lock, or its file.
 type patience struct {
-	none bool  // he gives up
-	turn *turn // he leaves it, and waits as one of at most mostWaiting
+	none  bool  // he gives up
+	note  *lack // he gives up, and notes here what he would have waited for
+	waits *int  // where he counts how often he waits, if he does
+	turn  *turn // he leaves it, and waits as one of at most mostWaiting
 }
 
 const (
@@ -97,11 +99,13 @@ func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
 		c.waiting <- struct{}{}
 		defer func() { <-c.waiting }()
 	}
-	var size int64
 	for _, s := range lacking {
 		c.system.ask(mapped, s)
-		size += s.to - s.from
 	}
+	if p.waits != nil {
+		*p.waits++
+	}
+	size := spanBytes(lacking)
 	c.waits.times.Add(1)
 	c.waits.bytes.Add(uint64(size))
 	if p.turn != nil && size <= mostAhead {
@@ -112,6 +116,13 @@ func (c *pageCache) load(mapped []byte, lacking []span, p patience) {
 	for _, s := range lacking {
 		c.system.await(mapped, s)
 	}
+}
+
+func spanBytes(spans []span) (size int64) {
+	for _, s := range spans {
+		size += s.to - s.from
+	}
+	return size
 }
 
 // joined puts spans in order, and makes one of those that have at most so many bytes between them.

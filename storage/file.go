@@ -374,12 +374,13 @@ func (b *base) cluster() string { return string(b.tx.Bucket(bucketMeta).Get(meta
 
 // load brings those rows into memory that are not found above the file. It writes over
 // the list.
-func (b *base) load(keys [][]byte, above func(key []byte) ([]byte, bool), p patience) {
+func (b *base) load(keys [][]byte, above func(key []byte) ([]byte, bool), p patience) (done bool) {
 	keys = slices.DeleteFunc(keys, func(key []byte) bool {
 		_, found := above(key)
 		return found
 	})
-	b.rows.tree.bring(errand{kind: toRows, keys: keys}, p)
+	_, done = b.rows.tree.bring(errand{kind: toRows, keys: keys}, p)
+	return done
 }
 
 // retain needs somebody else's reference to be held meanwhile.

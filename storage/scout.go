@@ -118,7 +118,12 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 		if p.none {
 			return r, false
 		}
-		t.cache.load(t.mapped, joined(s.lacking, e.ahead/betweenShare), p)
+		lacking := joined(s.lacking, e.ahead/betweenShare)
+		if p.note != nil {
+			*p.note = lack{bytes.Clone(e.key), lacking}
+			return r, false
+		}
+		t.cache.load(t.mapped, lacking, p)
 		r.passed = s.passed
 	}
 	return r, true

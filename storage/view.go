@@ -188,6 +188,12 @@ func (l *live) Descend(from, to []byte, fn func(key, value []byte) bool) {
 
 func (l *live) Room(slot int) Room { return l.state.Rooms[slot] }
 
+// Cold implements Loader.
+func (l *live) Cold() bool { return l.base.rows.tree.cold() }
+
+// Load implements Loader.
+func (l *live) Load(keys [][]byte) { l.base.load(keys, (*DB)(l).aboveFile, patience{}) }
+
 // mostPassed is how many deleted rows who is in a hurry passes.
 const mostPassed = 4096
 
@@ -260,6 +266,7 @@ type Snapshot struct {
 	closed   bool
 	turn     turn       // needed in a Walk
 	passed   int        // rows since the time was asked for
+	waits    int        // see Waits
 	counts   *counts    // of the table that this was taken of
 	known    []*counted // the ranges that it knew then
 	counting *counting  // a range that this one is to count; nil: none
@@ -408,7 +415,7 @@ func (s *Snapshot) goesOn(rows int) bool {
 // Work implements Worker.
 func (s *Snapshot) Work(rows int) { s.goesOn(rows) }
 
-func (s *Snapshot) patience() patience { return patience{turn: &s.turn} }
+func (s *Snapshot) patience() patience { return patience{turn: &s.turn, waits: &s.waits} }
 
 // searchRows is how many rows are passed in the time that it takes to find one.
 const searchRows = 4

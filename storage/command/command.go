@@ -57,7 +57,8 @@ type Spec struct {
 	// Run carries the command out. args[0] is the name as the client wrote
 	// it; the arity has been checked. Each argument may be kept, the list of
 	// them not. If it returns an error, whatever it wrote is undone and the
-	// error is the reply.
+	// error is the reply. It has no effect but on c: it may be run beforehand, too
+	// (Rehearse).
 	Run func(c *Call, args [][]byte) (Reply, error)
 }
 

@@ -20,6 +20,28 @@ func (s *Spec) Wants(wanted []keyspace.Wanted, db uint8, args [][]byte) []keyspa
 	return wanted
 }
 
+// rehearsedBytes is how long the arguments of a command may be that is rehearsed: they are parsed each time.
+const rehearsedBytes = 32 << 10
+
+// Rehearse carries a call in a database out for keyspace.Tx.Rehearse, if that can be worth it. The arguments may be wrong.
+func (s *Spec) Rehearse(c *Call, db uint8, args [][]byte) error {
+	if s.Is(Internal) || !s.ArityOK(len(args)) {
+		return nil
+	}
+	c.Work(len(args))
+	size := 0
+	for _, arg := range args {
+		size += len(arg)
+	}
+	if size > rehearsedBytes {
+		return nil
+	}
+	c.Select(s.Database(db))
+	c.Answering(!s.Is(Write))
+	_, err := s.Run(c, slices.Clone(args))
+	return err
+}
+
 // elements gives the arguments that Args calls fields or members. Where options stand
 // before many of them, some of these are taken for ones.
 func (s *Spec) elements(args [][]byte) (found [][]byte) {

@@ -30,7 +30,7 @@ func (t *Tx) Cold() bool {
 
 // Load waits for the disk once for all keys that are wanted, and once more for their
 // elements, where commands would wait for each. It changes nothing, and does nothing
-// in a View.
+// Within a limit.
 func (t *Tx) Load(wanted []Wanted) {
 	if _, ok := t.rows.(storage.Loader); !ok {
 		return

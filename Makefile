@@ -44,8 +44,8 @@ types: ## check the types of the widget and the console, which the bundler does 
 golden: ## rewrite the golden files from what the code does now; read the diff
 	go test ./rules ./core ./resp ./storage/redis ./cmd/parlor -update
 
-differential: ## a million random commands against a real redis-server, a million over sockets, and a million hostile ones
-	PARLOR_DIFFERENTIAL=1000000 go test ./storage/redis ./resp ./core -run 'Differential|Hostile' -count=1 -timeout 60m -v
+differential: ## a million random commands against a real redis-server, a million over sockets, a million hostile ones, and a million on a cold table
+	PARLOR_DIFFERENTIAL=1000000 go test ./storage/redis ./resp ./core ./raftfsm -run 'Differential|Hostile' -count=1 -timeout 60m -v
 
 redis-suite: build ## Redis's own tests, of a checkout of 7.0.15 at REDIS_SRC=…, against this build (UNITS=…; Linux, tclsh)
 	testdata/redis-suite/run.sh $(CURDIR)/parlor "$(REDIS_SRC)" $(UNITS)
@@ -71,8 +71,8 @@ bursts: ## how long writes take after each of BURSTS=3 that fill the memory of a
 expiry: ## writes while gigabytes on the disk expire together, SECONDS=60 after the filling began (Linux)
 	PARLOR_EXPIRY=$(or $(SECONDS),60) go test ./cmd/parlor -run 'TestExpiryFigures$$' -count=1 -timeout 20m -v
 
-cold: ## commands that look up thousands of rows, in keys of ELEMENTS=1000000 that are on the disk only (Linux, root)
-	PARLOR_COLD=$(or $(ELEMENTS),1000000) go test ./cmd/parlor -run 'TestColdFigures$$' -count=1 -timeout 30m -v
+cold: ## commands that look up thousands of rows, in keys of ELEMENTS=1000000, and feeds and queues, all on the disk only (Linux, root)
+	PARLOR_COLD=$(or $(ELEMENTS),1000000) go test ./cmd/parlor -run 'TestCold(Feed)?Figures$$' -count=1 -timeout 30m -v
 
 large: ## what a node with KEYS=10000000 keys costs beside one with 10 000, its restart, and a flush of all of them (Linux)
 	PARLOR_LARGE_KEYS=$(or $(KEYS),10000000) go test ./cmd/parlor -run 'TestLargeFigures$$' -count=1 -timeout 3h -v

@@ -196,7 +196,7 @@ func (s *session) start() step {
 		s.answer()
 		return stepMore
 	}
-	if _, work := s.run.labour(s.run.items); work > 0 || s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items) < len(s.run.items) {
+	if _, work := s.run.labour(s.run.items); work > 0 || s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items, false) < len(s.run.items) {
 		return s.leave()
 	}
 	if s.run.seemVain(s.run.items) {

@@ -131,7 +131,7 @@ func TestHowFarReadsGoWithWrites(t *testing.T) {
 	push := itemOf("RPUSH", "l", strings.Repeat("x", lightGrowth/10))
 	for read, want := range map[string]int{"LRANGE l 0 -1": 1 + 9, "LLEN l": 1 + 50} {
 		items := append([]item{push}, slices.Repeat([]item{itemOf(strings.Fields(read)...)}, 50)...)
-		if got := r.light(items); got != want {
+		if got := r.light(items, false); got != want {
 			t.Errorf("of a long write and 50 times %s, %d go together, want %d", read, got, want)
 		}
 	}

@@ -90,18 +90,26 @@ func mayFill(e *entry) bool {
 	return e.movable != nil || e.spec.First == 0 || e.spec.First != e.spec.Last
 }
 
-// light says how many items, from the first on, may go into the log together.
-func (r *run) light(items []item) (n int) {
+// light says how many items, from the first on, may go into the log together. A read that would
+// wait for the disk may not; who is patient does that for it here.
+func (r *run) light(items []item, patient bool) (n int) {
 	d := ride{s: r.s}
 	for more := true; more && n < len(items); {
+		cold := false
 		err := r.s.server.store.View(func(tx *keyspace.Tx) error {
 			for enough := d.reads + viewReads; n < len(items) && d.reads < enough; n++ {
-				if more = items[n].entry == nil || d.takes(tx, &items[n]); !more {
+				with := d
+				if more = items[n].entry == nil || with.takes(tx, &items[n]); !more {
+					cold = tx.Cold()
 					break
 				}
+				d = with
 			}
 			return nil
 		})
+		if cold && patient && !items[n].rehearsed {
+			more, err = true, r.s.loadReads(items[n:])
+		}
 		more = more && err == nil
 	}
 	return n
@@ -189,7 +197,7 @@ func (r *run) nextPart(items []item) (n int, write bool) {
 	case first > viewReads:
 		return first, false
 	}
-	n = r.light(throughLastWrite(items))
+	n = r.light(throughLastWrite(items), true)
 	switch {
 	case n > first:
 		return len(throughLastWrite(items[:n])), true

@@ -59,8 +59,9 @@ type item struct {
 	work  int64        // of its request in the log
 	tx    *transaction // of an EXEC that goes with writes
 
-	tracked bool // what it reads is remembered
-	begins  bool // it is the first command of a request
+	tracked   bool // what it reads is remembered
+	begins    bool // it is the first command of a request
+	rehearsed bool // what it needs of the disk was asked for (cold.go)
 }
 
 func (it *item) writes() bool { return it.tx != nil || it.entry.writes(it.args) }
@@ -481,7 +482,7 @@ func (r *run) readLong(items []item) error {
 			load(tx, items[:min(len(items), viewReads)])
 		}
 		it := &items[0]
-		_, found := r.s.read(tx, it, r.s.server.stopwatch())
+		_, found := r.s.readFirst(tx, items, r.s.server.stopwatch())
 		if r.s.presumed(tx) {
 			return errPresumed
 		}
@@ -489,22 +490,6 @@ func (r *run) readLong(items []item) error {
 		r.held += it.reply.Size()
 		return nil
 	})
-}
-
-// load waits for the disk for all of some reads together.
-func load(tx *keyspace.Tx, items []item) {
-	var wanted []keyspace.Wanted
-	for i := range items {
-		wanted = items[i].wants(wanted)
-	}
-	tx.Load(wanted)
-}
-
-func (it *item) wants(wanted []keyspace.Wanted) []keyspace.Wanted {
-	if it.entry == nil {
-		return wanted
-	}
-	return it.entry.spec.Wants(wanted, it.db, it.args)
 }
 
 // read runs one read command, which counts from began on, and tells when it

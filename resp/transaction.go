@@ -448,7 +448,7 @@ func (s *session) readTogether(view *keyspace.Tx, tx *transaction) (found []keys
 			it.reply = command.Fail(command.ErrReplyTooLarge)
 		default:
 			view.Forget()
-			began, found[i] = s.read(view, it, began)
+			began, found[i] = s.readFirst(view, tx.queue[i:], began)
 			size += it.reply.Size()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,11 +31,7 @@ func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 	}
 	c.flush(t, 2*keys)
 	c.close()
-	m.terminate(t)
-	m.forgetTable(t)
-	g.mustStart(t, m)
-	eventually(t, "it has read its table", m.hasReadTable)
-	m.forgetTable(t)
+	g.restartCold(t, m)
 
 	c = dialRaw(t, m.resp)
 	defer c.close()
@@ -64,16 +61,25 @@ func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
 	}
 	for step, line := range []string{"MULTI ; GET # ; EXEC", "MULTI ; INCR n ; GET # ; EXEC", "WATCH | #"} {
 		const some = keys / apart
-		before := gauges(t.Context(), m)["parlor_table_disk_waits_total"]
-		c.doEach(t, line, some, func(n int) string { return name(n*apart + 30*step) })
-		if waits := gauges(t.Context(), m)["parlor_table_disk_waits_total"] - before; waits == 0 || waits > some/4 {
+		if waits, _ := m.diskWaits(t, line, some, func(n int) string { return name(n*apart + 30*step) }); waits == 0 || waits > some/4 {
 			t.Errorf("the disk was waited for %v times for %d keys of %s", waits, some, line)
 		}
 	}
 }
 
-func (m *member) hasReadTable() bool {
-	return strings.Contains(tail(m.logFile, 100), "read the data file into memory")
+// restartCold leaves a node with nothing of its table in memory.
+func (g *localGroup) restartCold(t *testing.T, m *member) {
+	g.stop(time.Minute)
+	m.forgetTable(t)
+	before := m.tableReadings()
+	g.mustStart(t, m)
+	eventually(t, "it has read its table", func() bool { return m.tableReadings() > before })
+	m.forgetTable(t)
+}
+
+// tableReadings is after how many starts it has read its table into memory.
+func (m *member) tableReadings() int {
+	return strings.Count(tail(m.logFile, 1000), "read the data file into memory")
 }
 
 // forgetTable takes it out of the page cache, but for the pages that a process has touched.

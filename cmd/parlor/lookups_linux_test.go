@@ -39,17 +39,12 @@ func TestColdFigures(t *testing.T) {
 		"HSET hash | # other", "SPOP set 5000", "SINTERSTORE to some set", "ZADD zset | #.5 #",
 		"XREADGROUP GROUP g gone STREAMS stream 0", "XDEL stream | #",
 	} {
-		g.stop(time.Minute) // or rows would be in the node's own memory
-		g.mustStart(t, m)
+		g.restartCold(t, m)
 		c := dialRaw(t, m.resp)
 		c.doEach(t, "INCR started ; ZRANK zset #", 3, func(int) string { return strconv.Itoa(all / 2) }) // from now on ranks are kept
 		m.pageOut(t)
-		const metric = "parlor_table_disk_waits_total"
-		before, began := gauges(t.Context(), m)[metric], time.Now()
-		c.doEach(t, line, some, random)
-		took := time.Since(began)
-		waits := gauges(t.Context(), m)[metric] - before
-		if t.Logf("%-42s %5d ms, %5.0f waits", line, took.Milliseconds(), waits); waits == 0 || waits > some/5 {
+		waits, took := m.diskWaits(t, line, some, random)
+		if t.Logf("%-42s %5d ms, %5d waits", line, took.Milliseconds(), waits); waits == 0 || waits > some/5 {
 			t.Fail()
 		}
 		c.close()
@@ -57,7 +52,7 @@ func TestColdFigures(t *testing.T) {
 }
 
 // doEach sends the commands of a line, which are parted by ";". What has a "#" stands n times, with numbers in its
-// place: the arguments behind "|", or else the whole command.
+// place: the arguments behind "|", or else the whole command, in turns with those that follow it behind ",".
 func (c *rawClient) doEach(t *testing.T, line string, n int, number func(i int) string) {
 	t.Helper()
 	numbered := func(text string, i int) []string {
@@ -68,9 +63,11 @@ func (c *rawClient) doEach(t *testing.T, line string, n int, number func(i int) 
 		head, each, _ := strings.Cut(text, "|")
 		if strings.Contains(head, "#") {
 			for i := range n {
-				c.send(numbered(head, i)...)
+				for one := range strings.SplitSeq(head, ",") {
+					c.send(numbered(one, i)...)
+					sent++
+				}
 			}
-			sent += n
 			continue
 		}
 		args := strings.Fields(head)
@@ -85,6 +82,17 @@ func (c *rawClient) doEach(t *testing.T, line string, n int, number func(i int) 
 			t.Fatalf("%s: %s", line, reply)
 		}
 	}
+}
+
+// diskWaits is doEach, and tells how often the node has waited for its disk meanwhile.
+func (m *member) diskWaits(t *testing.T, line string, n int, number func(i int) string) (waits int, took time.Duration) {
+	const metric = "parlor_table_disk_waits_total"
+	c := dialRaw(t, m.resp)
+	defer c.close()
+	before, began := gauges(t.Context(), m)[metric], time.Now()
+	c.doEach(t, line, n, number)
+	took = time.Since(began)
+	return int(gauges(t.Context(), m)[metric] - before), took
 }
 
 // pageOut is forgetTable for a node that runs.

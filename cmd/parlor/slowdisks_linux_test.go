@@ -35,7 +35,7 @@ func TestSlowDisks(t *testing.T) {
 		m.moveTo(t, groups[i])
 	}
 	for _, m := range g.members {
-		eventually(t, m.name+" has read its table", m.hasReadTable)
+		eventually(t, m.name+" has read its table", func() bool { return m.tableReadings() > 0 })
 	}
 	t.Logf("%.0f MB were in memory %.0f s after a cold start", gauges(t.Context(), g.members[0])["parlor_table_bytes"]/1e6, time.Since(began).Seconds())
 

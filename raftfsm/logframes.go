@@ -70,24 +70,28 @@ func readUsed(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var used []byte
-	zeros := 0 // read, not yet in used
+	length, err := usedLength(f) // first: a slice that grows takes five times the memory, and most of a start's time
+	if err != nil {
+		return nil, err
+	}
+	used := make([]byte, length)
+	_, err = f.ReadAt(used, 0)
+	return used, err
+}
+
+// usedLength is where the zeros at the end of a segment begin, with those that its last frame may end with.
+func usedLength(f io.Reader) (used int, err error) {
 	chunk, none := make([]byte, 256<<10), make([]byte, 256<<10)
-	for {
+	for size := 0; ; {
 		n, err := io.ReadFull(f, chunk)
-		if bytes.Equal(chunk[:n], none[:n]) {
-			zeros += n
-		} else {
-			rest := bytes.TrimRight(chunk[:n], "\x00")
-			used = append(append(used, make([]byte, zeros)...), rest...)
-			zeros = n - len(rest)
+		if !bytes.Equal(chunk[:n], none[:n]) {
+			used = size + len(bytes.TrimRight(chunk[:n], "\x00"))
 		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			// Frames are as long as a multiple of 8.
-			return append(used, make([]byte, min(zeros, frameHeader))...), nil
+		if size += n; errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return min(used+frameHeader, size), nil
 		}
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 	}
 }

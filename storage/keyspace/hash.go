@@ -121,6 +121,9 @@ func (t *Tx) hsetAll(key []byte, pairs [][]byte, at int64) (created int64, err e
 			return o.count, nil
 		}
 	}
+	if !o.apart {
+		o.ownBody(pairs)
+	}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		t.loadElements(i/2, o, EachPair(pairs))
 		isNew, err := t.hset(o, pairs[i], pairs[i+1], at)
@@ -162,7 +165,16 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 	return !had || past, nil
 }
 
-// hsetSmall sets a field in the body; ok is false if it has become too large.
+// ownBody gives a small hash a body that no row and no reply shares, with room for more fields.
+func (o *object) ownBody(pairs [][]byte) {
+	size := len(o.body)
+	for _, item := range pairs {
+		size += itemSize(item)
+	}
+	o.body = append(make([]byte, 0, min(size, smallBytes)), o.body...)
+}
+
+// hsetSmall sets a field in the body, which must be its own; ok is false if it has become too large.
 func (o *object) hsetSmall(field, value []byte) (created, ok bool) {
 	start, _, end, had := findField(o.body, field)
 	count, size := o.count, len(o.body)-(end-start)+itemSize(field)+itemSize(value)
@@ -173,10 +185,10 @@ func (o *object) hsetSmall(field, value []byte) (created, ok bool) {
 	if !small(count, size) {
 		return false, false
 	}
-	b := make([]byte, 0, size)
-	b = append(b, o.body[:start]...)
-	b = appendItem(appendItem(b, field), value)
-	o.body, o.count = append(b, o.body[end:]...), count
+	behind := o.body[end:]
+	b := slices.Grow(o.body[:start], size-start)
+	copy(b[size-len(behind):size], behind)
+	o.body, o.count = appendItem(appendItem(b, field), value)[:size], count
 	return !had, true
 }
 

@@ -105,8 +105,11 @@ func (o *object) takePlace(dst *object) {
 	o.stored, o.storedExpire, o.storedGone, o.storedWake, o.storedID, o.storedCount = nil, 0, 0, 0, 0, 0
 }
 
+// smallBytes is how long the elements in a meta row may be.
+const smallBytes = 2048
+
 // small says whether elements in this shape are kept in the meta row.
-func small(count int64, size int) bool { return count <= 64 && size <= 2048 }
+func small(count int64, size int) bool { return count <= 64 && size <= smallBytes }
 
 // encode gives the meta row. Its key and its value stand side by side, as they
 // are looked at together.

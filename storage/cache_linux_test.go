@@ -298,6 +298,12 @@ func TestNobodyTouchesAPageThatIsOnTheDiskOnly(t *testing.T) {
 			}
 			return done
 		}
+		if i%5 == 0 && read.rows == 0 { // which leaves a lead, and that outlasts the page
+			c.batch(func(b *Batch) { b.Load([][]byte{read.from}) })
+			if i%3 == 0 {
+				c.forget()
+			}
+		}
 		c.hurried(t, func(h Hurried) {
 			if !check("in a hurry", h) {
 				gaveUp++

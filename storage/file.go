@@ -379,7 +379,7 @@ func (b *base) load(keys [][]byte, above func(key []byte) ([]byte, bool), p pati
 		_, found := above(key)
 		return found
 	})
-	_, done = b.rows.tree.bring(errand{kind: toRows, keys: keys}, p)
+	_, done = b.rows.tree.bring(errand{kind: toRows, keys: keys, leads: &b.rows.leads}, p)
 	return done
 }
 

@@ -62,8 +62,9 @@ type scout struct {
 	tree
 	report
 	lacking []span
-	nodes   int  // that he has entered on this way
-	trusts  bool // see errand
+	nodes   int    // that he has entered on this way
+	trusts  bool   // see errand
+	leads   *leads // likewise
 
 	key   []byte // where he begins
 	back  bool   // he goes to the rows before key; nil is behind all then
@@ -82,6 +83,7 @@ type report struct {
 type errand struct {
 	kind  errandKind
 	keys  [][]byte // of toRows
+	leads *leads   // where he leaves word of these, for his next round and for who reads them; may be nil
 	rows  []row    // of toLeaves
 	most  int64    // bytes of leaves for these, about; one is passed at least
 	key   []byte   // of the others
@@ -107,7 +109,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 		return r, true
 	}
 	for round := range mostRounds {
-		s := scout{tree: *t, trusts: e.trusts}
+		s := scout{tree: *t, trusts: e.trusts, leads: e.leads}
 		s.run(e)
 		if round == 0 {
 			t.cache.found(len(s.lacking) == 0)
@@ -147,6 +149,13 @@ func (s *scout) run(e errand) {
 
 // toRow goes to a row or, if there is none, to the two that prove it (fileRows.absent).
 func (s *scout) toRow(key []byte) {
+	if s.leads != nil {
+		if page, _, ok := s.leads.of(key); ok && s.cache.wasSeen(page) {
+			n, _ := s.smallNode(page)
+			s.pass(int64(len(n.bytes)))
+			return
+		}
+	}
 	before := len(s.lacking)
 	if s.walk(key, false, 0); !s.met && len(s.lacking) == before {
 		s.walk(key, true, 0)
@@ -206,6 +215,9 @@ func (s *scout) passRows(n *node, at int) (more bool) {
 	}
 	s.met = s.met || bytes.Equal(n.key(at), s.key)
 	if len(n.bytes) <= wholeNode {
+		if s.leads != nil && !s.back && (s.met || at > 0) { // else it takes the leaf before to prove that there is no row
+			s.leads.leave(s.key, uint64(n.from/s.pageSize), at)
+		}
 		s.edge = n.key(last)
 		return s.pass(int64(len(n.bytes)))
 	}
@@ -278,7 +290,8 @@ func (s *scout) passLeaf(n *node) {
 
 // has says whether a part of the file is in memory, and notes it if not.
 func (s *scout) has(part span) bool {
-	if part.from == part.to || s.cache.system.has(s.mapped, part) {
+	again := len(s.lacking) > 0 && s.lacking[len(s.lacking)-1] == part // as for keys that follow each other
+	if part.from == part.to || !again && s.cache.system.has(s.mapped, part) {
 		return true
 	}
 	s.lacking = append(s.lacking, part)

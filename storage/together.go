@@ -10,7 +10,7 @@ import (
 
 // A search in a large data file waits for memory some twenty times, each time to learn
 // where to look next. So the searches for rows that are expected (fetch.go) take each step
-// together, and leave word of where they have ended.
+// together, and leave word of where they have ended. So do the scouts who load rows of a cold table.
 //
 // That word is not believed. It names a leaf of this very tree, and who reads there finds
 // the row with its sum, or the two between which it would be, or else asks bbolt: a search

@@ -46,7 +46,7 @@ func (r *fileRows) cursor() rowCursor {
 // would have to wait for the disk and will not.
 func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
 	scouted := r.tree.doubts(key)
-	if !scouted || r.wasReached(key) {
+	if !scouted || r.leads.seen(key, r.tree.cache) != 0 {
 		if value, shown := r.follow(key); shown {
 			if scouted {
 				r.tree.cache.found(true)
@@ -68,12 +68,6 @@ func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
 	}
 	r.absent(c, key, k, v)
 	return nil, true
-}
-
-// wasReached says whether a scout has found the place of a row in memory a moment ago.
-func (r *fileRows) wasReached(key []byte) bool {
-	page, _, ok := r.leads.of(key)
-	return ok && r.tree.cache.wasSeen(page)
 }
 
 func (r *fileRows) reach(key []byte, p patience) bool {

@@ -150,7 +150,7 @@ func (s *scout) run(e errand) {
 // toRow goes to a row or, if there is none, to the two that prove it (fileRows.absent).
 func (s *scout) toRow(key []byte) {
 	if s.leads != nil {
-		if page, _, ok := s.leads.of(key); ok && s.cache.wasSeen(page) {
+		if page := s.leads.seen(key, s.cache); page != 0 {
 			n, _ := s.smallNode(page)
 			s.pass(int64(len(n.bytes)))
 			return

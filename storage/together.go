@@ -32,6 +32,14 @@ func (l *leads) of(key []byte) (page uint64, element int, ok bool) {
 	return lead >> 28, int(lead >> 16 & 0xfff), lead != 0 && lead&0xffff == hash>>48
 }
 
+// seen gives the page that a lead names if it was in memory a moment ago, else 0.
+func (l *leads) seen(key []byte, cache *pageCache) uint64 {
+	if page, _, ok := l.of(key); ok && cache.wasSeen(page) {
+		return page
+	}
+	return 0
+}
+
 const (
 	// fewTogether is from how many rows on it is worth it.
 	fewTogether = 3

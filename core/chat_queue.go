@@ -120,12 +120,7 @@ func (s *step) closeQueues(limit int) (int64, error) {
 			return 0, err
 		}
 	}
-	for _, id := range chats {
-		if err := s.miss(id); err != nil {
-			return 0, err
-		}
-	}
-	return int64(len(chats)), nil
+	return int64(len(chats)), s.each(chats, (*step).miss)
 }
 
 // miss ends a waiting chat that nobody is there to take. Its visitor is as one who

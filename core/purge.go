@@ -49,8 +49,8 @@ func (p *purge) passed(v *Visitor) bool {
 // overdue is what a site has for longer than it is to keep it. Of the visitors
 // some may have a chat or a message that is kept.
 type overdue struct {
-	chats, messages []string
-	visitors        []keyspace.Scored
+	chats, messages, visitors []string
+	lastSeen                  int64 // of the last visitor
 }
 
 func (o *overdue) count() int { return len(o.chats) + len(o.messages) + len(o.visitors) }
@@ -81,7 +81,7 @@ func findOverdue(tx *keyspace.Tx, site string, now int64, limit int) (found over
 		}
 	}
 	if left := limit - found.count(); left > 0 {
-		found.visitors, err = visitorsLeftBy(tx, site, p, outdated(now, r.Visitors), left)
+		found.visitors, found.lastSeen, err = visitorsLeftBy(tx, site, p, outdated(now, r.Visitors), left)
 	}
 	return found, err
 }
@@ -90,7 +90,7 @@ func findOverdue(tx *keyspace.Tx, site string, now int64, limit int) (found over
 // began, so those that went on at that time are looked at in vain: no more than
 // the site had at once.
 func chatsEndedBy(tx *keyspace.Tx, site string, at int64, limit int) (ids []string, err error) {
-	err = lowest(tx, keySiteChats(site, ChatEnded), keyspace.Scored{}, at, func(c keyspace.Scored) (more bool, err error) {
+	err = lowest(tx, keySiteChats(site, ChatEnded), keyspace.Scored{}, at, keyChat, func(c keyspace.Scored) (more bool, err error) {
 		ended, _, err := tx.HGet([]byte(keyChat(string(c.Member))), []byte("ended_at"))
 		if unNum(string(ended)) <= at {
 			ids = append(ids, string(c.Member))
@@ -102,23 +102,23 @@ func chatsEndedBy(tx *keyspace.Tx, site string, at int64, limit int) (ids []stri
 
 // visitorsLeftBy gives up to limit visitors after those that were looked at.
 // It ends at one who does not count as left yet.
-func visitorsLeftBy(tx *keyspace.Tx, site string, p purge, at int64, limit int) (found []keyspace.Scored, err error) {
+func visitorsLeftBy(tx *keyspace.Tx, site string, p purge, at int64, limit int) (ids []string, lastSeen int64, err error) {
 	after := keyspace.Scored{Score: float64(p.Seen), Member: []byte(p.Visitor)}
-	err = lowest(tx, keySiteVisitors(site), after, at, func(v keyspace.Scored) (more bool, err error) {
+	err = lowest(tx, keySiteVisitors(site), after, at, keyVisitor, func(v keyspace.Scored) (more bool, err error) {
 		status, _, err := tx.HGet([]byte(keyVisitor(string(v.Member))), []byte("status"))
 		if string(status) != VisitorLeft {
 			return false, err
 		}
-		found = append(found, v)
-		return len(found) < limit, err
+		ids, lastSeen = append(ids, string(v.Member)), int64(v.Score)
+		return len(ids) < limit, err
 	})
-	return found, err
+	return ids, lastSeen, err
 }
 
 // lowest calls fn for the members of a sorted set that come after one, with
 // scores up to at, lowest first, until it says that there is enough. Unlike
-// that of a walk, fn may read.
-func lowest(tx *keyspace.Tx, key string, after keyspace.Scored, at int64, fn func(keyspace.Scored) (more bool, err error)) error {
+// that of a walk, fn may read: keyOf says which key, for a member.
+func lowest(tx *keyspace.Tx, key string, after keyspace.Scored, at int64, keyOf func(member string) string, fn func(keyspace.Scored) (more bool, err error)) error {
 	for {
 		var batch []keyspace.Scored
 		err := tx.ZEach([]byte(key), after.Score, float64(at), false, func(member []byte, score float64) bool {
@@ -130,7 +130,10 @@ func lowest(tx *keyspace.Tx, key string, after keyspace.Scored, at int64, fn fun
 		if err != nil {
 			return err
 		}
-		for _, m := range batch {
+		for i, m := range batch {
+			tx.LoadAhead(i, len(batch), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted {
+				return append(wanted, keyspace.Wanted{Key: []byte(keyOf(string(batch[i].Member)))})
+			})
 			if more, err := fn(m); err != nil || !more {
 				return err
 			}
@@ -168,31 +171,41 @@ func (s *step) purgeSite(site string, limit int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, id := range found.chats {
-		if _, err := s.eraseChat(id); err != nil {
-			return 0, err
-		}
+	if err := s.eraseOverdue(site, found); err != nil {
+		return 0, err
 	}
-	for _, id := range found.messages {
-		if _, err := s.eraseOffline(site, id); err != nil {
-			return 0, err
-		}
-	}
-	for _, m := range found.visitors {
-		v, err := s.visitor(string(m.Member))
-		if err != nil {
-			return 0, err
-		}
-		if err := s.removeUnlessKept(v); err != nil {
-			return 0, err
-		}
-		p.Seen, p.Visitor = v.LastSeen, v.ID
+	if n := len(found.visitors); n > 0 {
+		p.Seen, p.Visitor = found.lastSeen, found.visitors[n-1]
 	}
 	p.Next = s.Now + purgePause
 	if found.count() < limit {
 		p.Next = s.Now - s.Now%hour + hour // that was all for this hour
 	}
 	return found.count(), s.Set([]byte(keyPurge(site)), []byte(toJSON(p)))
+}
+
+func (s *step) eraseOverdue(site string, found overdue) error {
+	err := s.each(found.chats, func(s *step, id string) error {
+		_, err := s.eraseChat(id)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	err = s.each(found.messages, func(s *step, id string) error {
+		_, err := s.eraseOffline(site, id)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.each(found.visitors, func(s *step, id string) error {
+		v, err := s.visitor(id)
+		if err != nil {
+			return err
+		}
+		return s.removeUnlessKept(v)
+	})
 }
 
 // purgeAnew has a site's visitors looked at from the first one on: it is to

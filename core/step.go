@@ -21,6 +21,10 @@ type step struct {
 	told    map[string]int64 // chat → where it stood, or was told that it stands
 }
 
+func newStep(c *command.Call) *step {
+	return &step{Call: c, records: map[string]*record{}, told: map[string]int64{}}
+}
+
 // record is an object that a step read or made.
 type record struct {
 	key     string
@@ -45,7 +49,7 @@ func (r *record) was(name string) string {
 func transition(fn func(s *step, args []string) (command.Reply, error)) func(*command.Call, [][]byte) (command.Reply, error) {
 	return func(c *command.Call, args [][]byte) (command.Reply, error) {
 		defer inFirstDatabase(c)()
-		s := &step{Call: c, records: map[string]*record{}, told: map[string]int64{}}
+		s := newStep(c)
 		reply, err := fn(s, texts(args))
 		if err != nil {
 			return command.Reply{}, err

@@ -99,18 +99,17 @@ func (s *step) lapseAgents(limit int) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, id := range ids {
-		a, err := s.agent(id)
-		if err != nil {
-			return 0, err
-		}
-		was := *a
-		a.Connected = false
-		if err := s.presenceChanged(a, was); err != nil {
-			return 0, err
-		}
+	return int64(len(ids)), s.each(ids, (*step).lapseAgent)
+}
+
+func (s *step) lapseAgent(id string) error {
+	a, err := s.agent(id)
+	if err != nil {
+		return err
 	}
-	return int64(len(ids)), nil
+	was := *a
+	a.Connected = false
+	return s.presenceChanged(a, was)
 }
 
 // lapseVisitors takes visitors of whom there was no sign for VisitorLease as
@@ -120,19 +119,14 @@ func (s *step) lapseVisitors(limit int) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, id := range ids {
-		v, err := s.visitor(id)
-		if err != nil {
-			return 0, err
-		}
-		if err := s.lapse(v); err != nil {
-			return 0, err
-		}
-	}
-	return int64(len(ids)), nil
+	return int64(len(ids)), s.each(ids, (*step).lapseVisitor)
 }
 
-func (s *step) lapse(v *Visitor) error {
+func (s *step) lapseVisitor(id string) error {
+	v, err := s.visitor(id)
+	if err != nil {
+		return err
+	}
 	first := v.Status != VisitorLeft
 	v.Status = VisitorLeft
 	if v.Chat != "" {

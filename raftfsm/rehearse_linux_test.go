@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -18,7 +19,8 @@ import (
 type twins struct {
 	warm, cold *member
 	seq        uint64
-	runs       int // of commands, at the cold one more than at the other
+	runs       int           // of commands, at the cold one more than at the other
+	later      time.Duration // than a second for each entry
 }
 
 // queues is how many twins have in database 9. Each of their jobs lies on pages of its own.
@@ -75,7 +77,7 @@ func (w *twins) apply(requests []command.Request) {
 		w.seq++
 		items = append(items, Item{Origin: alice, Boot: 1, Seq: w.seq, Request: r})
 	}
-	l := entry(w.warm.fsm.Applied()+1, items...)
+	l := laterEntry(w.later, w.warm.fsm.Applied()+1, items...)
 	for _, m := range []*member{w.warm, w.cold} {
 		m.results, m.touched = map[string]command.Result{}, nil
 		m.apply(l)

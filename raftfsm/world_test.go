@@ -6,9 +6,11 @@ import (
 	"maps"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/redis"
@@ -25,7 +27,7 @@ func testTable() *command.Table {
 	write := func(name string, run func(*command.Call, [][]byte) (command.Reply, error)) command.Spec {
 		return command.Spec{Name: name, Arity: -2, Flags: command.Write, Run: run}
 	}
-	return command.NewTable(redis.Commands(), []command.Spec{
+	return command.NewTable(redis.Commands(), core.Commands(), []command.Spec{
 		write("T.WRITEFAIL", func(c *command.Call, args [][]byte) (command.Reply, error) {
 			c.Set(args[1], []byte("never seen"))
 			c.Delete([]byte("innocent"))
@@ -210,8 +212,10 @@ func request(origin [16]byte, boot, seq uint64, commands ...command.Args) Item {
 }
 
 // entry is a raft entry with its own index as time and seed.
-func entry(index uint64, items ...Item) *raft.Log {
-	e := Entry{LeaderTime: int64(index) * 1000, Seed: index, Items: items}
+func entry(index uint64, items ...Item) *raft.Log { return laterEntry(0, index, items...) }
+
+func laterEntry(by time.Duration, index uint64, items ...Item) *raft.Log {
+	e := Entry{LeaderTime: int64(index)*1000 + by.Milliseconds(), Seed: index, Items: items}
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: EncodeEntry(nil, &e)}
 }
 

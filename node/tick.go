@@ -106,11 +106,24 @@ func (n *Node) proposeTicks(ctx context.Context, limits, whole int64) (done int6
 		ticks = append(ticks, command.Request{Commands: []command.Args{n.opt.Tick(min(limits, whole))}})
 	}
 	for _, r := range n.Propose(ctx, ticks) {
-		if r.Err == nil && len(r.Replies) == 1 {
+		if err := tickFault(r); err != nil {
+			n.complaining("what time has come for could not be done: expired keys stay, and the chat's timers wait", err)
+		} else if r.Err == nil {
 			done, took = done+r.Replies[0].Int, took+r.Took
 		}
 	}
 	return done, took
+}
+
+// tickFault is why a tick has failed, unless that is for the state of the group, which passes.
+func tickFault(r command.Result) error {
+	if r.Err == nil {
+		return r.Replies[0].Err()
+	}
+	if e, ok := errors.AsType[*command.Error](r.Err); ok && e.Code == "OOM" {
+		return e
+	}
+	return nil
 }
 
 // resume proposes Options.Resume until it is done or the leadership lost.

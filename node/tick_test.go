@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,6 +41,21 @@ func TestTheClockTicksWhileSomethingIsDue(t *testing.T) {
 		n, _ := strconv.Atoi(get(t, g.members[0], "ticks"))
 		return n >= 2
 	})
+}
+
+func TestTheOperatorHearsOfTicksThatFail(t *testing.T) {
+	t.Parallel()
+	var log safeBuilder
+	g := form(t, 1, func(o *Options) {
+		specs := []command.Spec{{Name: "TICK", Arity: 1, Flags: command.Write, Run: func(*command.Call, [][]byte) (command.Reply, error) {
+			return command.Reply{}, command.Errorf("ERR", "on purpose")
+		}}}
+		for _, spec := range table().All() {
+			specs = append(specs, *spec)
+		}
+		o.Table, o.Tick, o.Log = command.NewTable(specs), always("TICK"), log.logger()
+	})
+	g.wait("a line in the log", func() bool { return strings.Contains(log.String(), "on purpose") })
 }
 
 // sweepsFew is how many keys a tick of a sweeper removes.

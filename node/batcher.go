@@ -136,7 +136,7 @@ type batcher struct {
 	limits  Limits
 	metrics *nodeMetrics
 
-	outrun func() bool // writers should wait a moment for the checkpoint
+	brake  brake
 	rows   writtenRows
 	copies copyWindow
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
@@ -267,41 +267,12 @@ func (b *batcher) next(ctx context.Context, s *batch) ([]byte, error) {
 	}
 }
 
-const (
-	// longestBrake is for how long an entry waits at most while the table's writers
-	// outrun its checkpoint. They are slowed down before they would all have to
-	// stand still.
-	longestBrake = 100 * time.Millisecond
-	// lightEntry is how many bytes outrun nothing: who writes a little beside or after
-	// those that do need not wait.
-	lightEntry = 2 << 10
-	// heavyEntry is from how many on an entry waits for as long as it takes: nothing else
-	// bounds what the requests that were let in come to.
-	heavyEntry = 1 << 20
-)
-
 // weight is how many bytes an entry is expected to write.
 func (b *batcher) weight(taken load) int64 {
 	if taken.copies > 0 || b.heavy > b.padded { // one among many commands may have taken all, and the next may again
 		return entryRows
 	}
 	return max(int64(taken.bytes), int64(taken.commands)*b.rows.Yield())
-}
-
-// brake is called when an entry of that weight has been taken.
-func (b *batcher) brake(ctx context.Context, weight int64) {
-	if weight < lightEntry || !b.outrun() {
-		return
-	}
-	began := time.Now()
-	defer func() { b.metrics.braked.Add(time.Since(began).Seconds()) }()
-	for on := true; on; on = b.outrun() && (weight >= heavyEntry || time.Since(began) < longestBrake) {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // roomyBudget is that of a group whose members have 3 GB. With less, they have no memory for two entries that
@@ -346,7 +317,9 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 		}
 	}
 	b.heavy, b.padded = b.rows.Heavy(), b.heavy
-	b.brake(ctx, b.weight(s.load))
+	if waited := b.brake.hold(ctx, b.weight(s.load), s.load.commands); waited > 0 {
+		b.metrics.braked.Add(waited.Seconds())
+	}
 	parts := make([][]byte, 0, len(s.chunks)+1)
 	for _, c := range s.chunks {
 		parts = append(parts, c.data)

@@ -22,9 +22,8 @@ type intake struct {
 func (in *intake) takes() uint64 {
 	n := in.n
 	done := max(n.Applied(), in.passed)
-	// The leader's own limit would hold up a follower that is as fast, whenever their checkpoints are
-	// out of step. And a checkpoint may fail until a change of the membership is carried out.
-	if n.db.Outrun(n.opt.Limits.OverlayHard/2) && !n.checkpointFailed.Load() {
+	// A checkpoint may fail until a change of the membership is carried out.
+	if n.entriesOutrun() && !n.checkpointFailed.Load() {
 		return done
 	}
 	if given := n.raft.AppliedIndex(); given >= done+applyAhead && in.its != done+1 {
@@ -32,6 +31,10 @@ func (in *intake) takes() uint64 {
 	}
 	return max(done, in.passed) + applyAhead
 }
+
+// entriesOutrun says whether a follower has to wait for its checkpoint. The leader's own limit would hold up one
+// that is as fast, whenever their checkpoints are out of step.
+func (n *Node) entriesOutrun() bool { return n.db.Outrun(n.opt.Limits.OverlayHard / 2) }
 
 // pass goes over the entries behind done, up to given, that the state machine will not get.
 func (in *intake) pass(done, given uint64) {

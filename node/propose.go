@@ -37,7 +37,7 @@ func (n *Node) Propose(ctx context.Context, reqs []command.Request) []command.Re
 // whose results came at the same time have been told as well. Nothing of the requests
 // is looked at once done is called.
 func (n *Node) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) (giveUp func()) {
-	if len(reqs) == 0 || n.admits() != nil || n.Unlinked() != nil || len(n.Alarms()) > 0 || n.overloaded() {
+	if len(reqs) == 0 || n.admits() != nil || n.Unlinked() != nil || len(n.Alarms()) > 0 || n.full() {
 		return nil
 	}
 	started := time.Now()
@@ -64,7 +64,7 @@ func (n *Node) count(started time.Time, results []command.Result) {
 // carryOut is Propose for what is admitted.
 func (n *Node) carryOut(ctx context.Context, reqs []command.Request, deadline time.Time) []command.Result {
 	started := time.Now()
-	if n.overloaded() && !n.roomBy(ctx, deadline) {
+	if n.full() && !n.roomBy(ctx, deadline) {
 		return n.refuse(reqs, command.ErrBusy)
 	}
 	c := n.pending.add(reqs, deadline)
@@ -87,7 +87,7 @@ func (n *Node) refuse(reqs []command.Request, err error) []command.Result {
 func (n *Node) roomBy(ctx context.Context, deadline time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	for n.overloaded() {
+	for n.full() {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
@@ -99,6 +99,10 @@ func (n *Node) roomBy(ctx context.Context, deadline time.Time) bool {
 
 // overloaded: checkpoints do not keep up with writes.
 func (n *Node) overloaded() bool { return n.db.OverlayBytes() > n.opt.Limits.OverlayHard }
+
+// full says whether this member's clients have to wait. A follower's do not while it keeps up: it gets the rows of
+// everybody else all the same, and its checkpoint may end many seconds after the leader's.
+func (n *Node) full() bool { return n.overloaded() && (n.IsLeader() || n.entriesOutrun()) }
 
 // write proposes commands as one request of the node's own; the first failure
 // is the error.

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
 	"github.com/parlorchat/parlor/storage/command"
 )
 
@@ -56,47 +54,24 @@ func TestWithoutRoomAWriteIsRefused(t *testing.T) {
 	}
 }
 
-// An entry waits while writers outrun the checkpoint, but not for ever, not if it is
-// light, and not when this member does not lead any more.
-func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
-	asked := 0
-	b := &batcher{metrics: newMetrics(metrics.NewSet()), outrun: func() bool { asked++; return asked < 5 }}
-	b.brake(t.Context(), lightEntry)
-	if asked != 5 {
-		t.Errorf("it asked %d times whether it may go on, want 5", asked)
+// As if its checkpoint took longer than the leader's.
+func TestAFollowerWithMoreRowsThanALeaderMayHaveServesItsClients(t *testing.T) {
+	const room = 1 << 20
+	g := form(t, 3, nil)
+	g.tune = func(o *Options) {
+		o.Limits.OverlayBytes, o.Limits.OverlayHard, o.Limits.CheckpointEvery = 1<<30, room, time.Hour
 	}
-	b.outrun = func() bool { asked++; return true }
-	b.brake(t.Context(), lightEntry)
-	if asked < 7 {
-		t.Errorf("it did not wait")
+	f := g.follower()
+	must(t, g.members[f].Close(t.Context()))
+	g.restart(f, g.members[f].opt.Dir)
+	m := g.members[f]
+	value := string(make([]byte, room/32))
+	for i := 0; m.db.OverlayBytes() <= room*3/2; i++ {
+		g.do(m, "SET", fmt.Sprintf("k%d", i), value)
 	}
-	if waited := b.metrics.braked.Get(); waited < longestBrake.Seconds() {
-		t.Errorf("it counted %v seconds of waiting, at least %v were", waited, longestBrake)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := try(ctx, m, "SET", "k", "v"); !errors.Is(err, command.ErrBusy) {
+		t.Errorf("when it takes no more entries, a write ends with %v", err)
 	}
-	ended, end := context.WithCancel(t.Context())
-	end()
-	asked = 0
-	b.brake(ended, lightEntry)
-	if asked != 1 {
-		t.Errorf("it asked %d times although there is nothing to do any more", asked)
-	}
-	asked = 0
-	if b.brake(t.Context(), lightEntry-1); asked != 0 {
-		t.Error("a light entry has waited")
-	}
-}
-
-// Nothing else holds up what was let in before there was too much.
-func TestAHeavyEntryWaitsForAsLongAsItTakes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		until := time.Now().Add(10 * longestBrake)
-		b := &batcher{metrics: newMetrics(metrics.NewSet()), outrun: func() bool { return time.Now().Before(until) }}
-		if b.brake(t.Context(), b.weight(load{bytes: 20, commands: 1, copies: 1})); b.outrun() {
-			t.Error("a command that copies has not waited for the checkpoint")
-		}
-		until, b.heavy = time.Now().Add(10*longestBrake), 1
-		if b.brake(t.Context(), b.weight(load{bytes: 20, commands: 1})); b.outrun() {
-			t.Error("a command behind an entry that took much has not waited for the checkpoint")
-		}
-	})
 }

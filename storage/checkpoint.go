@@ -171,6 +171,7 @@ type writing struct {
 	rows  *filing
 	state State
 	meta  Meta
+	again bool // the process before has begun with it
 
 	batch  []row // the rows of one transaction
 	memory []byte
@@ -402,6 +403,7 @@ const noLimit = math.MaxInt
 // put is rowWriter.putSome, and chooses how full the pages become.
 func (w *writing) put(tx *bbolt.Tx, rows []row, most steps) (n int, err error) {
 	into := newRowWriter(tx, w.file.cache, w.memory[:0])
+	into.compares = w.again
 	if n, err = into.putSome(rows, most); err != nil {
 		return n, err
 	}

@@ -351,6 +351,28 @@ func TestTheRestOfACheckpointCountsAsOne(t *testing.T) {
 	}
 }
 
+func TestTheRestOfACheckpointIsLessThanAllOfIt(t *testing.T) {
+	w := newCrashWorld(t)
+	w.apply(1, many(0, 60, strings.Repeat("v", 1000))...)
+	w.armed = true
+	w.checkpoint("journal-named")
+	w.armed = false
+	if err := w.db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	written := func(point string) int64 {
+		db := openDB(t, w.found[slices.IndexFunc(w.found, func(c crash) bool { return c.point == point })].dir, Options{})
+		defer db.Close()
+		<-db.whole()
+		w.compare(point, db, 1)
+		stats := db.file.bolt.Stats()
+		return stats.TxStats.GetPageAlloc()
+	}
+	if all, rest := written("journal-named"), written("checkpoint-rows-written"); rest > all/2 {
+		t.Errorf("%d bytes are written where the rows are in the file, and %d where they are not", rest, all)
+	}
+}
+
 // Part of a checkpoint without the rest is no table. That is said, and nothing
 // is changed.
 func TestUnfinishedCheckpointWithoutItsJournal(t *testing.T) {

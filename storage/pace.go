@@ -1,6 +1,9 @@
 package storage
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // pace is how far a checkpoint is, in rows written to the journal and, several times
 // as much work, to the data file.
@@ -9,6 +12,8 @@ type pace struct {
 	total   int // 0: none is under way
 	done    int
 	pressed int // done when writers began to press; -1: they do not
+
+	earlier, last milestone
 }
 
 // fileWork is how many times the work of a row in the journal its way into the data
@@ -19,6 +24,7 @@ func (p *pace) begin(rows int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.total, p.done, p.pressed = rows*(1+fileWork), 0, -1
+	p.earlier, p.last = milestone{}, milestone{}
 }
 
 func (p *pace) end() { p.begin(0) }
@@ -40,6 +46,7 @@ func (p *pace) advance(work int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done += work
+	p.pass(time.Now())
 }
 
 func (p *pace) progress() (done, total int) {
@@ -73,7 +80,8 @@ const headStart = 1.0 / 4
 // them all stand still there until it ends. beyond is how many bytes more than that
 // these writers may come to.
 func (db *DB) Outrun(beyond int64) bool {
-	part := db.pace.sincePressed(db.pressed())
+	// Not beside one that is finished after a start: the log that is carried out again would be held up.
+	part := db.pace.sincePressed(db.pressed() && db.writing.Load())
 	active, may, most := db.used(beyond)
 	full := most <= max(beyond/2, 1) // the checkpoint alone has all that, or nearly: the next write may be as large
 	outrun := full || float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)

@@ -121,6 +121,8 @@ type rowWriter struct {
 	tree   tree     // of the bucket
 	leaf   leafKeys // of the row before
 	memory []byte   // the last piece for values with their sums; all are used until the end of the transaction
+	// compares: a row that is there as it is to be is left alone, and with it its page. To look takes a tenth of the time.
+	compares bool
 }
 
 // newRowWriter gives a writer of the rows, with memory to use for their values.
@@ -191,5 +193,9 @@ func (w *rowWriter) put(key, value []byte) (err error) {
 	at := len(w.memory)
 	w.memory = append(w.memory, value...)
 	w.memory = binary.BigEndian.AppendUint32(w.memory, rowSum(key, value))
-	return w.bucket.Put(key, w.memory[at:len(w.memory):len(w.memory)])
+	sealed := w.memory[at:len(w.memory):len(w.memory)]
+	if w.compares && bytes.Equal(w.bucket.Get(key), sealed) {
+		return nil
+	}
+	return w.bucket.Put(key, sealed)
 }

@@ -22,7 +22,10 @@ func (db *DB) finish(j *journal) {
 	if gone {
 		return
 	}
-	w := &writing{db: db, file: db.file, rows: j.rows, state: j.state, meta: j.meta}
+	db.pace.begin(j.rows.rows)
+	defer db.pace.end()
+	db.pace.journalled(j.rows.rows)
+	w := &writing{db: db, file: db.file, rows: j.rows, state: j.state, meta: j.meta, again: true}
 	err := w.writeInSteps()
 	if errors.Is(err, ErrStale) {
 		return // Install has the floor

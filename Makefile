@@ -68,6 +68,9 @@ stalls: ## how long writes take on NODES=3 while checkpoints, compactions and sn
 bursts: ## how long writes take after each of BURSTS=3 that fill the memory of a node with 1 GB
 	PARLOR_BURSTS=$(or $(BURSTS),3) go test ./cmd/parlor -run 'TestBurstFigures$$' -count=1 -timeout 60m -v
 
+floods: ## how long writes take at each of three nodes while others write KEYS=2000000 faster than disks with IOPS=3000 do (Linux, root)
+	PARLOR_FLOOD=$(or $(KEYS),2000000) PARLOR_SLOW_DISKS=$(or $(IOPS),3000) go test ./cmd/parlor -run 'TestFloodFigures$$' -count=1 -timeout 60m -v
+
 expiry: ## writes while gigabytes on the disk expire together, SECONDS=60 after the filling began (Linux)
 	PARLOR_EXPIRY=$(or $(SECONDS),60) go test ./cmd/parlor -run 'TestExpiryFigures$$' -count=1 -timeout 20m -v
 
@@ -123,5 +126,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls bursts expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
+.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

@@ -18,7 +18,7 @@ import (
 
 // TestLargeFigures fills a node with PARLOR_LARGE_KEYS keys, of which every
 // fifth is a hash like a visitor's, and compares what a SET and an HGETALL cost
-// with what they cost at a node with 10 000. Then it starts the node anew, and
+// with what they cost at a node with 10 000. Then it starts the node anew, floods it, and
 // measures how long a flush of all keys keeps it busy.
 func TestLargeFigures(t *testing.T) {
 	keys, err := strconv.Atoi(os.Getenv("PARLOR_LARGE_KEYS"))
@@ -56,6 +56,9 @@ func TestLargeFigures(t *testing.T) {
 		g.mustStart(t, m)
 		t.Logf("ready %.1f s after the start of a node that was %s", time.Since(begun).Seconds(), how)
 	}
+	imports := flood{keys, 1, 500}
+	imports.killIn(t, g)
+	imports.beside(t, g)
 	t.Logf("%s", memory)
 	flushed(t, m)
 	t.Logf("%s", memory)

@@ -74,6 +74,25 @@ func TestSlowDisksAtOneNode(t *testing.T) {
 	}
 }
 
+// TestFloodFigures tells how others fare while clients write at random among PARLOR_FLOOD keys, faster than checkpoints do. Three
+// nodes have 1 GB each, and disks as in TestSlowDisks. It judges nothing: the figures go into docs/benchmarks.md.
+func TestFloodFigures(t *testing.T) {
+	keys, err := strconv.Atoi(os.Getenv("PARLOR_FLOOD"))
+	if err != nil {
+		t.Skip("writes gigabytes and takes minutes: make floods")
+	}
+	iops := slowRequests(t)
+	disks := []string{slowDisk(t, iops), slowDisk(t, iops), slowDisk(t, iops)} // first: they go after the nodes
+	t.Setenv("GOMEMLIMIT", "1GiB")
+	g := startGroup(t, len(disks), nil)
+	fillKeys(t, g.leader(t), 0, keys)
+	for i, m := range g.members {
+		m.moveTo(t, disks[i])
+	}
+	t.Run("a crowd", func(t *testing.T) { flood{keys, 50, 64}.beside(t, g) })
+	t.Run("an import", func(t *testing.T) { flood{keys, 1, 500}.beside(t, g) })
+}
+
 func slowRequests(t *testing.T) int {
 	iops, err := strconv.Atoi(os.Getenv("PARLOR_SLOW_DISKS"))
 	if err != nil {

@@ -424,23 +424,6 @@ func (l tightLoad) run(t *testing.T, leader, follower *member, lasts time.Durati
 	return good.Load(), bad.Load()
 }
 
-// writeBeside tells how a load is for somebody else, who writes a little until ctx ends, and then closes c.
-func writeBeside(ctx context.Context, t *testing.T, c *rawClient) {
-	defer c.close()
-	var took []time.Duration
-	failed := 0
-	for pace := time.Tick(20 * time.Millisecond); len(took) == 0 || ctx.Err() == nil; <-pace {
-		began := time.Now()
-		c.send("INCR", "beside")
-		if c.flush(t, 1)[0][0] == '-' {
-			failed++
-		}
-		took = append(took, time.Since(began).Round(time.Millisecond))
-	}
-	slices.Sort(took)
-	t.Logf("%d writes beside it, %d failed; median %v, longest %v", len(took), failed, took[len(took)/2], took[len(took)-1])
-}
-
 // Anybody may ask either port for much, and read none of it.
 func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// flood is clients who set keys of fillKeys at random, as fast as they are answered.
+type flood struct{ keys, clients, pipeline int }
+
+// run writes until ctx ends, and says how many writes were done and how many not.
+func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed int64) {
+	var clients sync.WaitGroup
+	var sent, errs atomic.Int64
+	for range f.clients {
+		clients.Go(func() {
+			c, choice := dialRaw(t, m.resp), keyChoice{keys: f.keys, some: f.keys}
+			defer c.close()
+			for ctx.Err() == nil {
+				value := strings.Repeat(strconv.Itoa(rand.IntN(10)), len(largeText))
+				for range f.pipeline {
+					c.send("SET", choice.pick(false), value)
+				}
+				for _, r := range c.flush(t, f.pipeline) {
+					if sent.Add(1); r[0] == '-' {
+						errs.Add(1)
+					}
+				}
+			}
+		})
+	}
+	clients.Wait()
+	return sent.Load() - errs.Load(), errs.Load()
+}
+
+// beside floods the leader for some checkpoints, while one more client writes a little at each node.
+func (f flood) beside(t *testing.T, g *localGroup) {
+	const seconds = 120
+	ctx, stop := context.WithTimeout(t.Context(), seconds*time.Second)
+	defer stop()
+	var others sync.WaitGroup
+	leader := g.leader(t)
+	for _, m := range g.members {
+		where := map[bool]string{true: "at the leader", false: "at a follower"}[m == leader]
+		others.Go(func() { t.Run(where, func(t *testing.T) { writeBeside(ctx, t, dialRaw(t, m.resp)) }) })
+	}
+	done, failed := f.run(ctx, t, leader)
+	others.Wait()
+	t.Logf("the flood: %d writes a second, %d failed", done/seconds, failed)
+}
+
+// killIn kills all nodes at the worst moment, and starts them again: a checkpoint that writers have pressed has just ended at
+// the leader, and all that they wrote meanwhile is in the log only.
+func (f flood) killIn(t *testing.T, g *localGroup) {
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	leader := g.leader(t)
+	clients.Go(func() { f.run(ctx, t, leader) })
+	for range 2 {
+		for ended := grown(t, leader, checkpointsMetric); !ended(); {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+	waiting := gauges(ctx, leader)["parlor_overlay_bytes"]
+	stop()
+	for _, m := range g.members {
+		if err := m.kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	begun := time.Now()
+	g.mustStart(t, g.members...)
+	t.Logf("ready %.1f s after the start, behind a kill in a flood with %.0f MB in memory", time.Since(begun).Seconds(), waiting/(1<<20))
+}
+
+// writeBeside tells how a load is for somebody else, who writes a little until ctx ends, and then closes c.
+func writeBeside(ctx context.Context, t *testing.T, c *rawClient) {
+	defer c.close()
+	var took []time.Duration
+	failed := 0
+	for pace := time.Tick(20 * time.Millisecond); len(took) == 0 || ctx.Err() == nil; <-pace {
+		began := time.Now()
+		c.send("INCR", "beside")
+		if c.flush(t, 1)[0][0] == '-' {
+			failed++
+		}
+		took = append(took, time.Since(began).Round(time.Millisecond))
+	}
+	slices.Sort(took)
+	t.Logf("%d writes beside it, %d failed; median %v, longest %v", len(took), failed, took[len(took)/2], took[len(took)-1])
+}

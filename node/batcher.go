@@ -275,6 +275,13 @@ func (b *batcher) weight(taken load) int64 {
 	return max(int64(taken.bytes), int64(taken.commands)*b.rows.Yield())
 }
 
+// memory is about how much an entry will take of the table's: its bytes are there themselves, and in rows. Unlike weight it
+// does not fear the worst, or one large write would have small ones wait for seconds.
+func (b *batcher) memory(taken load) int64 {
+	const overhead, usualYield = 256, 4 << 10 // bytes of a command
+	return 2*int64(taken.bytes) + int64(taken.commands)*(overhead+min(b.rows.Yield(), usualYield))
+}
+
 // roomyBudget is that of a group whose members have 3 GB. With less, they have no memory for two entries that
 // use it all beside the rows that wait for a checkpoint, and what an entry takes is known only when it is done.
 const roomyBudget = 3 << 30 / 8 * 3
@@ -317,7 +324,7 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 		}
 	}
 	b.heavy, b.padded = b.rows.Heavy(), b.heavy
-	if waited := b.brake.hold(ctx, b.weight(s.load), s.load.commands); waited > 0 {
+	if waited := b.brake.hold(ctx, b.weight(s.load), b.memory(s.load)); waited > 0 {
 		b.metrics.braked.Add(waited.Seconds())
 	}
 	parts := make([][]byte, 0, len(s.chunks)+1)

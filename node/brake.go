@@ -17,9 +17,6 @@ const (
 	// heavyEntry is from how many on an entry waits for as long as it takes: nothing else
 	// bounds what the requests that were let in come to.
 	heavyEntry = 1 << 20
-	// commandMemory is about what a command takes in the table's memory besides its bytes, which are there twice: in
-	// the entry and in rows.
-	commandMemory = 256
 )
 
 // pacer is the table, which knows how its checkpoint gets on: see storage.DB.
@@ -37,10 +34,10 @@ type brake struct {
 	memory int64     // that they take
 }
 
-// hold returns when an entry that is expected to write weight bytes may go, or ctx has ended.
-func (b *brake) hold(ctx context.Context, weight int64, commands int) (waited time.Duration) {
+// hold returns when an entry may go, or ctx has ended. See batcher.weight and batcher.memory.
+func (b *brake) hold(ctx context.Context, weight, memory int64) (waited time.Duration) {
 	began := time.Now()
-	b.memory += 2*weight + int64(commands)*commandMemory
+	b.memory += memory
 	for ctx.Err() == nil && b.holds(weight, waited) {
 		time.Sleep(time.Millisecond)
 		waited = time.Since(began)
@@ -53,10 +50,7 @@ func (b *brake) hold(ctx context.Context, weight int64, commands int) (waited ti
 
 // holds says whether an entry is to wait on.
 func (b *brake) holds(weight int64, waited time.Duration) bool {
-	if weight >= heavyEntry { // mostly a guess, by which no ration can go
-		return b.table.Outrun(0)
-	}
-	if weight >= lightEntry && waited < shortBrake && b.table.Outrun(0) {
+	if (weight >= heavyEntry || weight >= lightEntry && waited < shortBrake) && b.table.Outrun(0) {
 		return true
 	}
 	apart := time.Since(b.since)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// slowTable has a checkpoint that writers outrun until it ends, and room for so many bytes a second until then.
+// slowTable has a checkpoint that writers outrun until it ends, and room for so many bytes a second.
 type slowTable struct {
 	ends time.Time
 	rate float64
@@ -16,7 +16,7 @@ type slowTable struct {
 func (s slowTable) Outrun(int64) bool { return time.Now().Before(s.ends) }
 
 func (s slowTable) OverRation(bytes int64, within time.Duration) bool {
-	return s.Outrun(0) && float64(bytes) > s.rate*within.Seconds()
+	return float64(bytes) > s.rate*within.Seconds()
 }
 
 func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
@@ -28,7 +28,8 @@ func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
 	}{
 		"until it has caught up":           {lightEntry, plenty, shortBrake / 2, shortBrake / 2},
 		"a moment at most":                 {lightEntry, plenty, time.Minute, shortBrake},
-		"longer where room is short":       {lightEntry, 2 * lightEntry, time.Minute, time.Second},
+		"longer where room is short":       {lightEntry, lightEntry, time.Minute, time.Second},
+		"as does a heavy one":              {heavyEntry, heavyEntry, 0, time.Second},
 		"not until its requests have gone": {lightEntry, 1, time.Minute, longBrake},
 		"not if it is light":               {lightEntry - 1, plenty, time.Minute, 0},
 		"to the end if it copies":          {new(batcher).weight(load{bytes: 20, commands: 1, copies: 1}), plenty, 2 * longBrake, 2 * longBrake},
@@ -36,7 +37,7 @@ func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brake{table: slowTable{time.Now().Add(c.lasts), c.rate}, since: time.Now()}
-			if waited := b.hold(t.Context(), c.weight, 0); waited != c.want {
+			if waited := b.hold(t.Context(), c.weight, c.weight); waited != c.want {
 				t.Errorf("%s: it has waited for %v, want %v", name, waited, c.want)
 			}
 		})
@@ -59,8 +60,8 @@ func TestEntriesOfAnySizeKeepToTheRation(t *testing.T) {
 			table := slowTable{time.Now().Add(seconds * time.Second), rate}
 			b, taken := brake{table: table}, int64(0)
 			for ; table.Outrun(0); time.Sleep(time.Millisecond) {
-				b.hold(t.Context(), weight, 1)
-				taken += 2*weight + commandMemory
+				b.hold(t.Context(), weight, 2*weight)
+				taken += 2 * weight
 			}
 			if percent := 100 * taken / (rate * seconds); percent < 90 || percent > 110 {
 				t.Errorf("entries of %d bytes have taken %d %% of the room", weight, percent)

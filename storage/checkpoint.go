@@ -82,9 +82,12 @@ func (c *Checkpoint) Write(m Meta) error {
 	db.orderFrozen(c.rows)
 	rows := newFiling(c.rows)
 	db.pace.skip(c.rows.rows - rows.rows)
+	w := &writing{db: db, file: db.file, rows: rows, state: c.state, meta: m}
+	if db.garbageLeft.Load() { // so there is much of it
+		db.pace.extend(w.garbageBudget() * fileWork)
+	}
 	db.keepCopyUp(c.rows.rows)
 	db.giveWay(3 * rows.bytes) // they go into the journal, the file and the copy
-	w := &writing{db: db, file: db.file, rows: rows, state: c.state, meta: m}
 	if err := w.write(); errors.Is(err, ErrStale) {
 		return err
 	} else if err != nil {
@@ -444,18 +447,17 @@ func (w *writing) transact(by func(string, func(*bbolt.Tx) error) error, fn func
 // as were written: however busy a node is, there is never more garbage than
 // there was data.
 func (w *writing) stepGarbage() error {
-	budget := w.db.opt.GarbageBudget
-	if budget <= 0 {
-		budget = w.rows.rows
-	}
-	for left := budget; left > 0; {
+	for left := w.garbageBudget(); left > 0; {
 		started := time.Now()
 		removed, err := w.db.removeGarbage(min(left, w.db.garbageMost()))
 		if err != nil || !w.db.garbageLeft.Load() {
 			return err
 		}
 		left -= removed
+		w.db.pace.filed(removed)
 		w.db.pause(time.Since(started))
 	}
 	return nil
 }
+
+func (w *writing) garbageBudget() int { return orDefault(w.db.opt.GarbageBudget, w.rows.rows) }

@@ -45,7 +45,7 @@ func (p *pace) skip(rows int) { p.advance(rows * (1 + fileWork)) }
 func (p *pace) advance(work int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done += work
+	p.done = min(p.done+work, p.total) // garbage may not have been foreseen
 	p.pass(time.Now())
 }
 

@@ -31,8 +31,8 @@ type milestone struct {
 const (
 	// milestoneSpan is how far they are apart at least. The rate of a checkpoint is that since the last but one.
 	milestoneSpan = 500 * time.Millisecond
-	// lastShare is which part of its work a checkpoint is believed to have left until it has ended: the
-	// garbage that it removes behind its rows is not counted.
+	// lastShare is which part of its work a checkpoint is believed to have left until it has ended: it does
+	// not know how much garbage its own rows make.
 	lastShare = 16
 )
 
@@ -53,7 +53,7 @@ func (p *pace) pass(now time.Time) {
 	switch here := (milestone{now, p.done}); {
 	case p.last.at.IsZero():
 		p.earlier, p.last = here, here
-	case now.Sub(p.last.at) >= milestoneSpan:
+	case now.Sub(p.last.at) >= milestoneSpan && p.done > p.last.done:
 		p.earlier, p.last = p.last, here
 	}
 }

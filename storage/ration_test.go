@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,5 +56,28 @@ func TestThereAreRationsBesideTheRestOfACheckpoint(t *testing.T) {
 	b.Commit(State{Index: 3})
 	if rationed, outrun := db.OverRation(room, 0), db.Outrun(0); !rationed || outrun {
 		t.Errorf("there is a ration: %v; writers outrun the checkpoint: %v", rationed, outrun)
+	}
+}
+
+// After a flush, half of what a checkpoint does comes behind its rows.
+func TestGarbageThatWasLeftCountsAsWorkOfACheckpoint(t *testing.T) {
+	const rows = 100
+	var db *DB
+	var parts []float64
+	db = tempDB(t, Options{GarbageBudget: rows, CompactBytes: -1, light: true, steps: steps{rows: rows / 2}, Crash: func(point string) {
+		if done, total := db.pace.progress(); point == "checkpoint-step" || point == "checkpoint-rows-written" {
+			parts = append(parts, float64(done)/float64(total))
+		}
+	}})
+	for i := range 3 * rows {
+		set(db, 1, fmt.Sprint("hobject01", i), "v")
+	}
+	checkpoint(t, db)
+	set(db, 2, "gobject01", "h")
+	checkpoint(t, db)
+	set(db, 3, many(0, rows, "v")...)
+	checkpoint(t, db)
+	if last := parts[len(parts)-2:]; last[0] > 0.6 || last[1] < 0.8 {
+		t.Errorf("behind its rows and behind the garbage it has done %.2f", last)
 	}
 }

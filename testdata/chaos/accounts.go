@@ -72,7 +72,7 @@ func (a *accounts) step(w *worker) {
 		return
 	}
 	if _, failed := o.Out[0].(serverError); failed {
-		return // nothing is watched
+		return // they are watched only as that node knows them
 	}
 	fromHas, fromTag := balance(text(o.Out[1]))
 	toHas, toTag := balance(text(o.Out[2]))
@@ -89,7 +89,7 @@ func (a *accounts) step(w *worker) {
 func (a *accounts) look(w *worker) op {
 	commands := [][]string{append([]string{"MGET"}, a.keys...)}
 	if w.rng.IntN(2) == 0 {
-		commands = [][]string{{"MULTI"}}
+		commands = [][]string{{"UNWATCH"}, {"MULTI"}} // a transfer that was given up has left its keys watched
 		for _, k := range a.keys {
 			commands = append(commands, []string{"GET", k})
 		}

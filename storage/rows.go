@@ -121,7 +121,7 @@ type rowWriter struct {
 	tree   tree     // of the bucket
 	leaf   leafKeys // of the row before
 	memory []byte   // the last piece for values with their sums; all are used until the end of the transaction
-	// compares: a row that is there as it is to be is left alone, and with it its page. To look takes a tenth of the time.
+	// compares: a row that is there as it is to be is left alone, and with it its page.
 	compares bool
 }
 

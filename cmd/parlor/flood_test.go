@@ -56,7 +56,7 @@ func (f flood) beside(t *testing.T, g *localGroup) {
 	t.Logf("the flood: %d writes a second, %d failed", done/seconds, failed)
 }
 
-// killIn kills all nodes at the worst moment, and starts them again: a checkpoint that writers have pressed has just ended at
+// killIn kills all nodes at a bad moment, and starts them again: a checkpoint that writers have pressed has just ended at
 // the leader, and all that they wrote meanwhile is in the log only.
 func (f flood) killIn(t *testing.T, g *localGroup) {
 	ctx, stop := context.WithCancel(t.Context())

@@ -246,6 +246,7 @@ type batch struct {
 	chunks []chunk
 	items  int
 	load   load
+	owed   bool // the chunks have left no room for this member's own
 }
 
 // next waits until there is something and makes an entry of it.
@@ -297,23 +298,35 @@ func (b *batcher) worthwhile() bool {
 	return b.pending.enough(max(few-b.inbox.items(), 0))
 }
 
-// fill takes from the followers first, but at most half an entry of it while
-// this member's own requests wait too; then of its own; nil if nothing waits.
-func (b *batcher) fill(ctx context.Context, s *batch) []byte {
-	most := load{b.limits.EntryBytes, fitting(b.rows.Yield(), b.limits.EntryCommands), b.copies.size()}
-	share := most
-	if b.pending.waiting() {
-		share = load{most.bytes / 2, most.commands / 2, most.copies / 2}
+// gather takes from the followers first, but at most half of most while this member's own requests
+// wait too; then of its own. One chunk may be more than all of it: then they take turns.
+func (s *batch) gather(followers *inbox, own *pending, most load) {
+	owed, waiting := s.owed, own.waiting()
+	*s = batch{own: s.own[:0], chunks: s.chunks[:0]}
+	switch {
+	case !waiting:
+		s.chunks, s.load = followers.take(s.chunks, most)
+	case !owed:
+		s.chunks, s.load = followers.take(s.chunks, most.half())
 	}
-	s.chunks, s.load = b.inbox.take(s.chunks[:0], share)
-	s.own, s.items = s.own[:0], 0
 	for _, c := range s.chunks {
 		s.items += c.items
 	}
-	if room := most.minus(s.load); s.items == 0 || room.bytes > 0 && room.commands > 0 {
-		own, n, taken := b.pending.take(s.own, room)
-		s.own, s.items, s.load = own, s.items+n, s.load.plus(taken)
+	room := most.minus(s.load)
+	if room.bytes <= 0 || room.commands <= 0 {
+		s.owed = waiting
+		return
 	}
+	data, n, taken := own.take(s.own, room)
+	s.own, s.items, s.load = data, s.items+n, s.load.plus(taken)
+	if owed && s.items == 0 { // they were given up just now
+		s.gather(followers, own, most)
+	}
+}
+
+// fill makes an entry of what waits; nil if nothing does.
+func (b *batcher) fill(ctx context.Context, s *batch) []byte {
+	s.gather(b.inbox, b.pending, load{b.limits.EntryBytes, fitting(b.rows.Yield(), b.limits.EntryCommands), b.copies.size()})
 	if s.items == 0 {
 		return nil
 	}

@@ -103,7 +103,7 @@ type Limits struct {
 	EntryBytes      int           // a log entry of many requests; default 256 KiB
 	EntryCommands   int           // commands in such an entry; default 1024
 	RequestBytes    int           // one request; default 32 MiB
-	WaitingBytes    int           // requests of this member without an outcome; default 128 MiB
+	WaitingBytes    int           // requests of this member without an outcome, without a reserve (reserveShare); default 128 MiB
 	WaitingRequests int           // the same, counted; default 200 000
 	EntriesInFlight int           // entries handed to raft and not yet applied; default 2. A group with little memory has 1
 	OverlayBytes    int64         // rows in memory that call for a checkpoint; default 1/64 of the memory, 64 to 256 MiB, at most 1/64 of the disk

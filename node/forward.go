@@ -127,6 +127,7 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 		cancel(errors.Join(errors.New("the leader hung up"), err))
 	}()
 	defer n.pending.enough(0) // for who takes them then
+	n.pending.narrow(n.opt.Limits.bulkWindow())
 	w := bufio.NewWriterSize(conn, 2*chunkBytes)
 	var buf []byte
 	for {
@@ -162,6 +163,13 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// bulkWindow is how much bulk a follower has under way: nothing passes it in the stream or the leader's inbox. That is
+// what the leader has of its own, for a way that is twice as long; and bytes for several large values.
+func (l Limits) bulkWindow() load {
+	commands := 2 * l.EntriesInFlight * l.EntryCommands
+	return load{bytes: inboxBytes / 2, commands: commands, copies: commands}
 }
 
 // chunkID is the id of a frame with so many requests.

@@ -31,6 +31,8 @@ func (l load) minus(o load) load {
 	return load{l.bytes - o.bytes, l.commands - o.commands, l.copies - o.copies}
 }
 
+func (l load) half() load { return load{l.bytes / 2, l.commands / 2, l.copies / 2} }
+
 func (l load) within(most load) bool {
 	return l.bytes <= most.bytes && l.commands <= most.commands && l.copies <= most.copies
 }

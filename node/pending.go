@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
-	"github.com/parlorchat/parlor/raftfsm"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -16,7 +15,7 @@ import (
 // pending holds the requests of this member that have no outcome yet, in the
 // order of their sequence numbers.
 //
-// Requests are taken by whoever carries them to the log: the batcher if this
+// Requests are taken by whoever carries them to the log (take.go): the batcher if this
 // member leads, the stream to the leader if not. Nobody reports back what
 // became of a request: it is done when this member's own state machine has
 // applied it. When the way to the log breaks, rewind makes everything without
@@ -39,10 +38,10 @@ type pending struct {
 	mu      sync.Mutex
 	ring    []slot // of sequence number s: ring[s & (len-1)]
 	first   uint64 // lowest number without an outcome
-	next    uint64 // lowest number not taken since the last rewind
 	end     uint64 // number of the request that comes next
 	bytes   int    // of requests without an outcome
 	count   int    // of requests without an outcome
+	way     way
 	closed  bool
 	carried bool          // somebody has come to take requests since the last rewind or hold
 	few     int           // less than so many are not worth taking: see enough
@@ -58,10 +57,13 @@ type slot struct {
 	call     *call
 	pos      int // in the call
 	req      command.Request
-	load     load  // its bytes: at most
-	deadline int64 // Unix nanoseconds
-	sent     bool  // taken at least once: it may be in a log somewhere
+	load     load   // its bytes: at most
+	deadline int64  // Unix nanoseconds
+	way      uint64 // number of the last one that it was taken on; 0: none
 }
+
+// sent says whether it may be in a log somewhere.
+func (s *slot) sent() bool { return s.way > 0 }
 
 // call is one Propose or Submit. All but done is guarded by pending.mu until it
 // has its results.
@@ -78,7 +80,7 @@ type call struct {
 func newPending(origin [16]byte, boot uint64, table *command.Table, limits Limits) *pending {
 	return &pending{
 		origin: origin, boot: boot, table: table, limits: limits, level: func() int { return command.FirstLevel }, foreign: func() {},
-		futile: newFutile(), ring: make([]slot, 1024), first: 1, next: 1, end: 1,
+		futile: newFutile(), ring: make([]slot, 1024), first: 1, end: 1, way: way{number: 1, next: 1},
 		arrived: make(chan struct{}, 1), telling: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }
@@ -107,18 +109,18 @@ func (p *pending) start(reqs []command.Request, deadline time.Time, tell func([]
 // was is done.
 func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bool {
 	var few [64]load
-	loads, total := few[:0], 0
+	loads, total, bulk := few[:0], 0, false
 	for i := range reqs {
 		l, err := p.check(&reqs[i])
 		if loads, c.results[i].Err = append(loads, l), err; err != nil {
 			continue
 		}
-		total += l.bytes
+		total, bulk = total+l.bytes, bulk || reqs[i].Bulk
 		c.left++
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.admit(c.left, total); err != nil {
+	if err := p.admit(c.left, total, bulk); err != nil {
 		for i := range c.results {
 			if c.results[i].Err == nil {
 				c.results[i].Err = err
@@ -198,15 +200,22 @@ var errNoDatabase = fault.New("ERR", "DB index is out of range")
 
 var errNoCommand = fault.New("ERR", "a request without a command, nothing was changed")
 
+// reserveShare is by which part of them requests that are not bulk may go beyond the limits on what waits.
+const reserveShare = 8
+
 // admit refuses what would be too much. One call alone is never too much, it
 // could not be split.
-func (p *pending) admit(count, bytes int) error {
+func (p *pending) admit(count, bytes int, bulk bool) error {
+	mostCount, mostBytes := p.limits.WaitingRequests, p.limits.WaitingBytes
+	if !bulk {
+		mostCount, mostBytes = mostCount+mostCount/reserveShare, mostBytes+mostBytes/reserveShare
+	}
 	switch {
 	case p.closed:
 		return command.ErrClosing
 	case p.count == 0:
 		return nil
-	case p.count+count > p.limits.WaitingRequests, p.bytes+bytes > p.limits.WaitingBytes:
+	case p.count+count > mostCount, p.bytes+bytes > mostBytes:
 		return command.ErrBusy
 	case p.end-p.first > 4*uint64(p.limits.WaitingRequests):
 		// One request is stuck while many pass it: bound the ring as well.
@@ -235,76 +244,6 @@ func (p *pending) signal() {
 	select {
 	case p.arrived <- struct{}{}:
 	default:
-	}
-}
-
-// take appends encoded requests to dst, no more than most but at least one if
-// there is any, and says how many and what they come to.
-func (p *pending) take(dst []byte, most load) (out []byte, items int, taken load) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.carried = true
-	for ; p.next < p.end; p.next++ {
-		s := p.slot(p.next)
-		if s.call == nil {
-			continue
-		}
-		more := taken.plus(s.load)
-		if items > 0 && !more.within(most) {
-			p.signal() // whoever takes next finds more
-			break
-		}
-		dst = raftfsm.AppendItem(dst, &raftfsm.Item{
-			Origin: p.origin, Boot: p.boot, Seq: p.next, DoneBelow: p.first, Request: s.req,
-		})
-		s.sent = true
-		items, taken = items+1, more
-	}
-	return dst, items, taken
-}
-
-// enough tells whether at least few requests wait to be taken. If not, arrived
-// says so once they do, or once nothing that was taken is without an outcome.
-func (p *pending) enough(few int) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.few = few
-	return p.untaken() >= few
-}
-
-// enoughBeside is enough for one in so many of those that were taken and have
-// no outcome.
-func (p *pending) enoughBeside(part int) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.few = p.underWay() / part
-	return p.untaken() >= p.few
-}
-
-// untaken is how many requests wait to be taken, some of which may have been
-// given up since; underWay is how many were taken and have no outcome.
-func (p *pending) untaken() int  { return int(p.end - p.next) }
-func (p *pending) underWay() int { return max(p.count-p.untaken(), 0) }
-
-// waiting tells whether there is something to take.
-func (p *pending) waiting() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for s := p.next; s < p.end; s++ {
-		if p.slot(s).call != nil {
-			return true
-		}
-	}
-	return false
-}
-
-// rewind makes everything without an outcome ready to be taken again.
-func (p *pending) rewind() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.next, p.carried = p.first, false
-	if p.count > 0 {
-		p.signal()
 	}
 }
 
@@ -347,6 +286,7 @@ func (p *pending) issued() uint64 {
 
 // finish gives a request its outcome.
 func (p *pending) finish(s *slot, r command.Result) {
+	p.landed(s)
 	c := s.call
 	c.results[s.pos] = r
 	p.bytes -= s.load.bytes
@@ -390,8 +330,8 @@ func (p *pending) advance() {
 	for p.first < p.end && p.slot(p.first).call == nil {
 		p.first++
 	}
-	p.next = max(p.next, p.first)
-	if p.few > 0 && p.underWay() == 0 {
+	p.way.next = max(p.way.next, p.first)
+	if p.few > 0 && p.way.underWay == 0 {
 		p.few = 0
 		if p.count > 0 {
 			p.signal()
@@ -414,7 +354,7 @@ func (p *pending) giveUp(c *call) {
 // outcomeOf is the reason why a request ends without an outcome.
 func (p *pending) outcomeOf(s *slot) error {
 	switch {
-	case s.sent:
+	case s.sent():
 		p.doubtful.Store(true)
 		return command.ErrUnknownOutcome
 	case p.carried && !p.closed: // its turn has not come
@@ -449,12 +389,11 @@ func (p *pending) skipped() {
 	defer p.mu.Unlock()
 	soon := time.Now().Add(afterSnapshot).UnixNano()
 	for s := p.first; s < p.end; s++ {
-		if slot := p.slot(s); slot.call != nil && slot.sent {
+		if slot := p.slot(s); slot.call != nil && slot.sent() {
 			slot.deadline = min(slot.deadline, soon)
 		}
 	}
-	p.next = p.first
-	p.signal()
+	p.newWay(p.way.window)
 }
 
 // shut refuses new requests from now on.

@@ -90,7 +90,7 @@ func TestEveryRequestGetsOneOutcome(t *testing.T) {
 			},
 			"take": func(t *rapid.T) {
 				want := 0
-				for seq := p.next; seq < p.end; seq++ {
+				for seq := p.way.next; seq < p.end; seq++ {
 					if _, ok := open[seq]; ok {
 						want++
 					}
@@ -114,10 +114,10 @@ func TestEveryRequestGetsOneOutcome(t *testing.T) {
 				}
 			},
 			"done": func(t *rapid.T) {
-				if p.next == 1 {
+				if p.way.next == 1 {
 					t.Skip("nothing was taken yet")
 				}
-				seq := rapid.Uint64Range(1, p.next-1).Draw(t, "seq")
+				seq := rapid.Uint64Range(1, p.way.next-1).Draw(t, "seq")
 				p.Done([16]byte{1}, 7, seq, command.Result{Index: seq})
 				p.Done([16]byte{2}, 7, seq, command.Result{Err: errNotLeader}) // another member's
 				p.Done([16]byte{1}, 6, seq, command.Result{Err: errNotLeader}) // of an earlier start
@@ -150,7 +150,7 @@ func TestEveryRequestGetsOneOutcome(t *testing.T) {
 					default:
 						waiting := 0
 						for seq := range open {
-							if seq >= p.next {
+							if seq >= p.way.next {
 								waiting++
 							}
 						}

@@ -312,7 +312,7 @@ func TestAMachineThatWasSetBackWhileItRanIsNoticed(t *testing.T) {
 		g.do(f, "SET", "x", "1")
 	}
 	f.pending.mu.Lock()
-	f.pending.first, f.pending.next, f.pending.end = 5, 5, 5
+	f.pending.first, f.pending.way.next, f.pending.end = 5, 5, 5
 	f.pending.mu.Unlock()
 	if why := receive(t, "a denial", d.said); !strings.Contains(why, "COPIED") || !strings.Contains(why, "set back") {
 		t.Errorf("the member says %q", why)

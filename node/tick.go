@@ -47,8 +47,8 @@ func (n *Node) tick(ctx context.Context) {
 	}
 }
 
-// tickWhileDue is one look at what is due. A tick stands in line with all that clients have
-// sent, which may be more than it takes away: so it goes together with as many more as
+// tickWhileDue is one look at what is due. While a tick is under way, clients may write
+// more than it takes away: so it goes together with as many more as
 // were paid for while the one before waited.
 func (n *Node) tickWhileDue(ctx context.Context, p *tickPace) {
 	for left, more := freeTicks*p.whole+p.paid(), int64(0); left > 0 && n.due(); {

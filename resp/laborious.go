@@ -2,7 +2,7 @@ package resp
 
 import "github.com/parlorchat/parlor/storage/command"
 
-// The log is first come, first served, and the chat's writes stand in it too. Some commands are laborious: a few bytes
+// The log is carried out in order, and the chat's writes stand in it too. Some commands are laborious: a few bytes
 // of them take as long as their keys are large, as often as they are sent. Behind a pipeline or a crowd of those
 // everybody would wait for seconds, and be told UNKNOWN after ten. So they wait before the log, at a third gate, whose
 // bytes are work (keyspace.Cost). How much that is, is forecast as the size of replies is (forecast.go).

@@ -224,6 +224,7 @@ func (p *proposal) add(items []item) (n int) {
 		req.Commands = slices.Clip(p.commands[first:])
 		written = written || write
 	}
+	markBulk(p.requests[len(p.requests)-n:])
 	return n
 }
 
@@ -358,7 +359,10 @@ func (s *session) awaitGroup(catchUp func(context.Context) error) error {
 	return err
 }
 
-func (s *session) propose(reqs []command.Request) []command.Result { return s.proposeThen(reqs, nil) }
+func (s *session) propose(reqs []command.Request) []command.Result {
+	markBulk(reqs)
+	return s.proposeThen(reqs, nil)
+}
 
 func (s *session) proposeThen(reqs []command.Request, taken func()) []command.Result {
 	if err := s.mayPropose(); err != nil {

@@ -11,7 +11,7 @@ import (
 
 // Store is what the server needs of the node that it runs in.
 type Store interface {
-	// Propose carries out requests durably and in order, and answers when
+	// Propose carries out requests durably and in order (but see Request.Bulk), and answers when
 	// this node's state holds their effects. One result a request.
 	Propose(ctx context.Context, reqs []command.Request) []command.Result
 	// Submit is Propose for who does not wait: done is called with the results,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -13,7 +14,10 @@ import (
 )
 
 // flood is clients who set keys of fillKeys at random, as fast as they are answered.
-type flood struct{ keys, clients, pipeline int }
+type flood struct {
+	keys, clients, pipeline int
+	bytes                   int // of a value; 0: as fillKeys has them
+}
 
 // run writes until ctx ends, and says how many writes were done and how many not.
 func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed int64) {
@@ -24,7 +28,7 @@ func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed i
 			c, choice := dialRaw(t, m.resp), keyChoice{keys: f.keys, some: f.keys}
 			defer c.close()
 			for ctx.Err() == nil {
-				value := strings.Repeat(strconv.Itoa(rand.IntN(10)), len(largeText))
+				value := strings.Repeat(strconv.Itoa(rand.IntN(10)), cmp.Or(f.bytes, len(largeText)))
 				for range f.pipeline {
 					c.send("SET", choice.pick(false), value)
 				}
@@ -40,18 +44,21 @@ func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed i
 	return sent.Load() - errs.Load(), errs.Load()
 }
 
-// beside floods the leader for some checkpoints, while one more client writes a little at each node.
-func (f flood) beside(t *testing.T, g *localGroup) {
-	const seconds = 120
+// beside floods a node for some checkpoints, while one more client writes a little at each node.
+func (f flood) beside(t *testing.T, g *localGroup, flooded *member) {
+	const seconds = 60
 	ctx, stop := context.WithTimeout(t.Context(), seconds*time.Second)
 	defer stop()
 	var others sync.WaitGroup
 	leader := g.leader(t)
 	for _, m := range g.members {
 		where := map[bool]string{true: "at the leader", false: "at a follower"}[m == leader]
+		if m == flooded {
+			where += ", with the flood"
+		}
 		others.Go(func() { t.Run(where, func(t *testing.T) { writeBeside(ctx, t, dialRaw(t, m.resp)) }) })
 	}
-	done, failed := f.run(ctx, t, leader)
+	done, failed := f.run(ctx, t, flooded)
 	others.Wait()
 	t.Logf("the flood: %d writes a second, %d failed", done/seconds, failed)
 }

@@ -56,9 +56,9 @@ func TestLargeFigures(t *testing.T) {
 		g.mustStart(t, m)
 		t.Logf("ready %.1f s after the start of a node that was %s", time.Since(begun).Seconds(), how)
 	}
-	imports := flood{keys, 1, 500}
+	imports := flood{keys: keys, clients: 1, pipeline: 500}
 	imports.killIn(t, g)
-	imports.beside(t, g)
+	imports.beside(t, g, g.leader(t))
 	t.Logf("%s", memory)
 	flushed(t, m)
 	t.Logf("%s", memory)

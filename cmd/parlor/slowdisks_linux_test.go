@@ -89,8 +89,16 @@ func TestFloodFigures(t *testing.T) {
 	for i, m := range g.members {
 		m.moveTo(t, disks[i])
 	}
-	t.Run("a crowd", func(t *testing.T) { flood{keys, 50, 64}.beside(t, g) })
-	t.Run("an import", func(t *testing.T) { flood{keys, 1, 500}.beside(t, g) })
+	leader := g.leader(t)
+	follower := g.members[(slices.Index(g.members, leader)+1)%len(g.members)]
+	imports := flood{keys: keys, clients: 100, pipeline: 500}
+	t.Run("a crowd", func(t *testing.T) { flood{keys: keys, clients: 50, pipeline: 64}.beside(t, g, leader) })
+	t.Run("an import", func(t *testing.T) { flood{keys: keys, clients: 1, pipeline: 500}.beside(t, g, leader) })
+	t.Run("imports", func(t *testing.T) { imports.beside(t, g, leader) })
+	t.Run("imports at a follower", func(t *testing.T) { imports.beside(t, g, follower) })
+	t.Run("large values at a follower", func(t *testing.T) {
+		flood{keys: 1000, clients: 50, pipeline: 1, bytes: 512 << 10}.beside(t, g, follower)
+	})
 }
 
 func slowRequests(t *testing.T) int {

@@ -45,7 +45,9 @@ func Unchanged(tx *keyspace.Tx, watches []Watch) bool {
 // with nothing between them. A command that fails does not stop the others
 // (as in MULTI). If a Watch does not hold, none runs; nor if there is no memory for all (BudgetOf).
 type Request struct {
-	DB       uint8 // database that the commands run in
+	DB uint8 // database that the commands run in
+	// Bulk lets later requests that are not bulk go before it while many wait, even those of the same call. It is not in the log.
+	Bulk     bool
 	Commands []Args
 	Watches  []Watch
 	Selects  []Select // in order of Before, for transactions that change the database

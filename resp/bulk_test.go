@@ -1,0 +1,77 @@
+package resp
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/parlorchat/parlor/storage/command"
+)
+
+// bulkStore tells of each request whether it is bulk.
+type bulkStore struct {
+	*fakeStore
+	seen chan bool
+}
+
+func (s bulkStore) Propose(ctx context.Context, reqs []command.Request) []command.Result {
+	for _, r := range reqs {
+		s.seen <- r.Bulk
+	}
+	return s.fakeStore.Propose(ctx, reqs)
+}
+
+func (s bulkStore) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) func() {
+	return startBy(s.Propose, reqs, limit, done, after)
+}
+
+func TestWhoSendsMuchLetsOthersPass(t *testing.T) {
+	set := frame("SET", "k", "v")
+	transaction := func(n int) string { return frame("MULTI") + strings.Repeat(set, n) + frame("EXEC") }
+	for name, c := range map[string]struct {
+		sends    string
+		requests int
+		bulk     bool
+	}{
+		"a write":             {set, 1, false},
+		"a short pipeline":    {strings.Repeat(set, bulkCommands-1), bulkCommands - 1, false},
+		"a long one":          {strings.Repeat(set, bulkCommands), bulkCommands, true},
+		"a large value":       {frame("SET", "k", strings.Repeat("v", bulkyWrites)), 1, true},
+		"a short transaction": {transaction(2), 1, false},
+		"a long transaction":  {transaction(bulkCommands), 1, true},
+		"… that watches":      {frame("WATCH", "k") + transaction(bulkCommands), 1, true},
+	} {
+		store := bulkStore{newFakeStore(), make(chan bool, c.requests)}
+		client := dial(t, startServer(t, Config{}, store).Addr())
+		client.want("+PONG", "PING")
+		client.write(c.sends)
+		for range strings.Count(c.sends, "*") {
+			client.read()
+		}
+		if len(store.seen) != c.requests {
+			t.Fatalf("%s: %d requests", name, len(store.seen))
+		}
+		for i := range c.requests {
+			if got := <-store.seen; got != c.bulk {
+				t.Errorf("%s: request %d is bulk: %v", name, i, got)
+			}
+		}
+	}
+}
+
+// In a convoy each connection counts by itself, and a short write does not pass the long one before it.
+func TestAllOfAConnectionIsBulkOrNone(t *testing.T) {
+	set := startServer(t, Config{}, newFakeStore()).catalog.find([]byte("SET"))
+	short := item{entry: set, args: command.New("SET", "k", "v")}
+	long := item{entry: set, args: command.New("SET", "k", strings.Repeat("v", bulkyWrites))}
+	var p proposal
+	for _, items := range [][]item{{short}, {short, long, short}, {short}} {
+		p.add(items)
+	}
+	for i, want := range []bool{false, true, true, true, false} {
+		if p.requests[i].Bulk != want {
+			t.Errorf("request %d is bulk: %v", i, !want)
+		}
+	}
+}

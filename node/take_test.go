@@ -1,8 +1,12 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -115,6 +119,10 @@ func TestBulkLeavesRoomForOthers(t *testing.T) {
 	}
 }
 
+func increment(key string) command.Request {
+	return command.Request{Commands: []command.Args{command.New("INCR", key)}}
+}
+
 func submit(m *Node, reqs ...command.Request) <-chan []command.Result {
 	done := make(chan []command.Result, 1)
 	m.Submit(reqs, time.Minute, func(r []command.Result) { done <- r }, func() {})
@@ -132,7 +140,7 @@ func TestAWriteDoesNotWaitForAnImport(t *testing.T) {
 		"the import at the leader": {leader, follower},
 		"the import at a follower": {follower, leader},
 	} {
-		incr := command.Request{Commands: []command.Args{command.New("INCR", name)}}
+		incr := increment(name)
 		g.wait("the log to stand still", leader.batcher.hold)
 		g.wait("the last entry to land", leader.batcher.idle)
 		all := submit(at.importer, bulkOf(imported, incr)...)
@@ -180,4 +188,37 @@ func TestLargeWritesOfFollowersLeaveTheLeaderItsTurn(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Requests that have passed others are in the log out of the order of their numbers, and all go again after each change.
+func TestImportsKeepTheirOrderWhileLeadersChange(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) { o.Limits.EntryCommands, o.Timing.Propose = 16, time.Minute })
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	var answered atomic.Int64
+	count := func(m *Node, reqs []command.Request) {
+		for want := int64(1); ctx.Err() == nil; {
+			for _, r := range m.Propose(t.Context(), slices.Clone(reqs)) {
+				if r.Err != nil || r.Replies[0].Int != want {
+					t.Errorf("%s: got %+v, want %d", reqs[0].Commands[0], r, want)
+					return
+				}
+				want++
+				answered.Add(1)
+			}
+		}
+	}
+	for i, m := range g.members {
+		clients.Go(func() { count(m, bulkOf(200, increment(fmt.Sprint("import", i)))) })
+		clients.Go(func() { count(m, []command.Request{increment(fmt.Sprint("single", i))}) })
+	}
+	for range 6 {
+		before := answered.Load()
+		g.wait("some writes", func() bool { return answered.Load() >= before+300 })
+		g.wait("another leader", func() bool { return g.members[g.leader()].TransferLeader(ctx, "") == nil })
+	}
+	stop()
+	clients.Wait()
+	g.converge()
 }

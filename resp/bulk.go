@@ -28,3 +28,18 @@ func much(reqs []command.Request) bool {
 	}
 	return false
 }
+
+// A request has ten seconds from when the Store takes it. Behind a hundred long pipelines and before a slow disk that is
+// not enough, and most of what is done is done too late: its client was told UNKNOWN. So they share what keeps the log busy,
+// and the rest of each waits here, where it is only slow.
+
+// bulkUnderWay is how many commands that is: twice what a follower sends ahead.
+const bulkUnderWay = 8192
+
+// shareOf is how many of its commands each of so many long pipelines sends at a time. The parts are alike,
+// or the last might be too short to be bulk.
+func shareOf(commands, pipelines int) int {
+	most := max(bulkUnderWay/max(pipelines, 1), 2*bulkCommands)
+	parts := (commands + most - 1) / most
+	return (commands + parts - 1) / parts
+}

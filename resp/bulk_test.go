@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -74,4 +75,47 @@ func TestAllOfAConnectionIsBulkOrNone(t *testing.T) {
 			t.Errorf("request %d is bulk: %v", i, !want)
 		}
 	}
+}
+
+// While the disk hangs, one import after the other begins. Each has all its replies in the end.
+func TestLongPipelinesShareWhatIsUnderWay(t *testing.T) {
+	const imports, commands = 100, 400
+	store := sizedStore{newFakeStore(), make(chan int, imports*commands), make(chan struct{})}
+	srv := startServer(t, Config{}, store)
+	var clients []*testClient
+	var sizes []int
+	for i := range imports {
+		c := dial(t, srv.Addr())
+		c.want("+PONG", "PING")
+		c.write(strings.Repeat(fmt.Sprintf("INCR %d\n", i), commands))
+		clients, sizes = append(clients, c), append(sizes, <-store.sizes)
+	}
+	close(store.disk)
+	if sizes[0] != commands || sizes[imports-1] > bulkUnderWay/imports {
+		t.Errorf("they have sent %v", sizes)
+	}
+	for _, c := range clients {
+		for i := range commands {
+			if got := c.read(); got != fmt.Sprint(":", i+1) {
+				t.Fatalf("reply %d is %s", i+1, got)
+			}
+		}
+		c.want("+PONG", "PING")
+	}
+	if n := srv.pipelines.Load(); n != 0 {
+		t.Errorf("%d still count", n)
+	}
+}
+
+// sizedStore tells how many requests each Propose has, and waits until disk is closed.
+type sizedStore struct {
+	*fakeStore
+	sizes chan int
+	disk  chan struct{}
+}
+
+func (s sizedStore) Propose(ctx context.Context, reqs []command.Request) []command.Result {
+	s.sizes <- len(reqs)
+	<-s.disk
+	return s.fakeStore.Propose(ctx, reqs)
 }

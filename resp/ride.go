@@ -163,9 +163,15 @@ func (s *session) transactionRides() bool {
 
 // inParts carries out writes, and the reads among them, in as few steps as they allow.
 func (r *run) inParts(items []item) {
+	pipelines := &r.s.server.pipelines
+	if len(items) > shortBatch {
+		pipelines.Add(1)
+		defer pipelines.Add(-1)
+	}
 	tried := false // a laborious command was among them
 	for rest, mixed := items, r.reads; len(rest) > 0; {
-		n, write := r.affordable(rest[:r.oneTurn(rest, tried)]), true
+		share := rest[:shareOf(len(rest), int(pipelines.Load()))]
+		n, write := r.affordable(share[:r.oneTurn(share, tried)]), true
 		if mixed {
 			n, write = r.nextPart(rest[:n])
 		}

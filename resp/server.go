@@ -31,6 +31,7 @@ type Server struct {
 	failures   failures
 	backlog    *backlog
 	batches    longBatches
+	pipelines  atomic.Int32 // long ones that write at the moment
 	turnstiles turnstiles
 	gate       *gate
 	exit       *gate // of replies

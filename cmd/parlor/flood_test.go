@@ -46,8 +46,8 @@ func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed i
 
 // beside floods a node for some checkpoints, while one more client writes a little at each node.
 func (f flood) beside(t *testing.T, g *localGroup, flooded *member) {
-	const seconds = 60
-	ctx, stop := context.WithTimeout(t.Context(), seconds*time.Second)
+	began := time.Now()
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	var others sync.WaitGroup
 	leader := g.leader(t)
@@ -60,7 +60,7 @@ func (f flood) beside(t *testing.T, g *localGroup, flooded *member) {
 	}
 	done, failed := f.run(ctx, t, flooded)
 	others.Wait()
-	t.Logf("the flood: %d writes a second, %d failed", done/seconds, failed)
+	t.Logf("the flood: %.0f writes a second, %d failed", float64(done)/time.Since(began).Seconds(), failed)
 }
 
 // killIn kills all nodes at a bad moment, and starts them again: a checkpoint that writers have pressed has just ended at

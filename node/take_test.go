@@ -141,6 +141,7 @@ func TestAWriteDoesNotWaitForAnImport(t *testing.T) {
 		"the import at a follower": {follower, leader},
 	} {
 		incr := increment(name)
+		receive(t, "the end of the entry before", *leader.batcher.stamped.Load()) // which comes after its outcomes
 		g.wait("the log to stand still", leader.batcher.hold)
 		g.wait("the last entry to land", leader.batcher.idle)
 		all := submit(at.importer, bulkOf(imported, incr)...)
@@ -153,7 +154,7 @@ func TestAWriteDoesNotWaitForAnImport(t *testing.T) {
 			}
 		})
 		one := submit(at.writer, incr)
-		g.wait("word from the follower", func() bool { return at.writer == leader || leader.inbox.items() > 0 })
+		g.wait(name+": word from the follower", func() bool { return at.writer == leader || leader.inbox.items() > 0 })
 		leader.batcher.release()
 
 		r := receive(t, "the write", one)[0]
@@ -221,4 +222,20 @@ func TestImportsKeepTheirOrderWhileLeadersChange(t *testing.T) {
 	stop()
 	clients.Wait()
 	g.converge()
+}
+
+func TestTheStreamIsWokenWhenItsWindowOpens(t *testing.T) {
+	p := newPending([16]byte{}, 1, table(), Limits{}.withDefaults())
+	p.narrow(load{bytes: 1000, commands: 1})
+	p.add(bulkOf(3, request(1)), time.Time{})
+	for _, want := range [][]uint64{{1, 2}, nil} {
+		receive(t, "word of requests", p.arrived)
+		if got := takeNumbers(t, p, load{bytes: 1000, commands: 3}); !slices.Equal(got, want) {
+			t.Fatalf("took %v, want %v", got, want)
+		}
+	}
+	before := len(p.arrived)
+	if p.Done(p.origin, p.boot, 1, command.Result{}); before != 0 || len(p.arrived) != 1 {
+		t.Errorf("woken %d times before an outcome, and %d after it", before, len(p.arrived))
+	}
 }

@@ -10,7 +10,7 @@ import (
 
 // Propose carries requests out, on any member: each is durable on a majority
 // and applied on this member when Propose returns, so a View sees it. The
-// requests belong to the node from here on. Results are in the order of the
+// requests belong to the node from here on, and run in order, but for Request.Bulk. Results are in the order of the
 // requests; Result.Err says why there is none and whether the request may
 // have happened. A change of leader costs time only. The wait ends with ctx,
 // and after Timing.Propose in any case.

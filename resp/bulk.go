@@ -30,7 +30,7 @@ func much(reqs []command.Request) bool {
 }
 
 // A request has ten seconds from when the Store takes it. Behind a hundred long pipelines and before a slow disk that is
-// not enough, and most of what is done is done too late: its client was told UNKNOWN. So they share what keeps the log busy,
+// not enough, and their clients are told BUSY or UNKNOWN. So they share what keeps the log busy,
 // and the rest of each waits here, where it is only slow.
 
 // bulkUnderWay is how many commands that is: twice what a follower sends ahead.

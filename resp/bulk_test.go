@@ -77,45 +77,165 @@ func TestAllOfAConnectionIsBulkOrNone(t *testing.T) {
 	}
 }
 
-// While the disk hangs, one import after the other begins. Each has all its replies in the end.
-func TestLongPipelinesShareWhatIsUnderWay(t *testing.T) {
-	const imports, commands = 100, 400
-	store := sizedStore{newFakeStore(), make(chan int, imports*commands), make(chan struct{})}
-	srv := startServer(t, Config{}, store)
-	var clients []*testClient
-	var sizes []int
-	for i := range imports {
-		c := dial(t, srv.Addr())
-		c.want("+PONG", "PING")
-		c.write(strings.Repeat(fmt.Sprintf("INCR %d\n", i), commands))
-		clients, sizes = append(clients, c), append(sizes, <-store.sizes)
+// bulkWays each count up once, as the last thing that they do.
+func bulkWays() map[string]string {
+	set, count := frame("SET", "k", "v"), frame("INCR", "n")
+	multi := frame("MULTI") + strings.Repeat(set, bulkCommands) + count + frame("EXEC")
+	return map[string]string{
+		"a pipeline that the event loop serves": strings.Repeat(set, bulkCommands) + count,
+		"a longer one":                          strings.Repeat(set, 2*shortBatch) + count,
+		"a large value":                         frame("HINCRBY", "h", strings.Repeat("f", bulkyWrites), "1"),
+		"a transaction":                         multi,
+		"a watched one":                         frame("WATCH", "w") + multi,
 	}
-	close(store.disk)
-	if sizes[0] != commands || sizes[imports-1] > bulkUnderWay/imports {
-		t.Errorf("they have sent %v", sizes)
+}
+
+// fillBulkGate is others, whose bulk lasts until the test says.
+func fillBulkGate(srv *Server) (done func()) {
+	turn := srv.bulk.await(0, bulkWidth, nil)
+	srv.bulk.complete(turn, bulkWidth)
+	return func() { srv.bulk.leave(turn) }
+}
+
+func (c *testClient) wantLast(want, commands string) {
+	c.t.Helper()
+	if got := c.lastReply(commands); !strings.Contains(got, want) {
+		c.t.Fatalf("answered %s, want %s", got, want)
 	}
-	for _, c := range clients {
-		for i := range commands {
-			if got := c.read(); got != fmt.Sprint(":", i+1) {
-				t.Fatalf("reply %d is %s", i+1, got)
+}
+
+func TestBulkWaitsBeforeTheStoreAndOthersPass(t *testing.T) {
+	t.Parallel()
+	for name, commands := range bulkWays() {
+		t.Run(name, func(t *testing.T) {
+			srv := startServer(t, Config{}, newFakeStore())
+			patient, killed, quick := dial(t, srv.Addr()), dial(t, srv.Addr()), dial(t, srv.Addr())
+			patient.want("+PONG", "PING")
+			patient.write(commands)
+			patient.wantLast(":1", commands)
+			id := killed.do("CLIENT", "ID")[1:]
+
+			done := fillBulkGate(srv)
+			killed.write(commands)
+			patient.write(commands)
+			awaitHeldBack(t, srv, 2)
+			quick.want("+OK", "SET", "short", "v")
+			quick.want(":1", "CLIENT", "KILL", "ID", id)
+			awaitHeldBack(t, srv, 1)
+			done()
+			patient.wantLast(":2", commands)
+			mustBeFree(t, srv.bulk)
+		})
+	}
+}
+
+func mustBeFree(t *testing.T, g *gate) {
+	t.Helper()
+	waitFor(t, "all turns to have ended", func() bool {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return g.taken == 0 && len(g.waiting) == 0
+	})
+}
+
+func TestBulkInALineThatIsStuckIsToldThatNothingWasDone(t *testing.T) {
+	t.Parallel()
+	for name, commands := range bulkWays() {
+		t.Run(name, func(t *testing.T) {
+			store := newFakeStore()
+			srv := startServer(t, Config{RequestTimeout: 50 * time.Millisecond}, store)
+			c, done := dial(t, srv.Addr()), fillBulkGate(srv)
+			c.write(commands)
+			c.wantLast("-BUSY ", commands)
+			store.leaderless.Store(true)
+			c.write(commands)
+			c.wantLast("-CLUSTERDOWN ", commands)
+			store.leaderless.Store(false)
+			done()
+			c.write(commands)
+			c.wantLast(":1", commands)
+			if srv.bulkDone.Load() == 0 {
+				t.Error("the line does not count as moving")
 			}
-		}
-		c.want("+PONG", "PING")
-	}
-	if n := srv.pipelines.Load(); n != 0 {
-		t.Errorf("%d still count", n)
+		})
 	}
 }
 
-// sizedStore tells how many requests each Propose has, and waits until disk is closed.
-type sizedStore struct {
+func TestBulkWaitsInALineThatMovesForAsLongAsItsClientDoes(t *testing.T) {
+	t.Parallel()
+	commands := bulkWays()["a longer one"]
+	srv := startServer(t, Config{RequestTimeout: 20 * time.Millisecond}, newFakeStore())
+	srv.bulkDone.Store(int64(time.Hour)) // as if some were done all the time
+	patient, gone, done := dial(t, srv.Addr()), dial(t, srv.Addr()), fillBulkGate(srv)
+	patient.write(commands)
+	awaitHeldBack(t, srv, 1)
+	gone.write(commands)
+	awaitHeldBack(t, srv, 2)
+	_ = gone.conn.Close()
+	awaitHeldBack(t, srv, 1) // so the time of both is over
+	patient.write(commands)
+	done()
+	patient.wantLast(":1", commands)
+	patient.wantLast(":2", commands)
+}
+
+func TestBulkDoesNotWaitForALeaderAgainWhenThoseBeforeHave(t *testing.T) {
+	t.Parallel()
+	commands, store := bulkWays()["a longer one"], newFakeStore()
+	srv := startServer(t, Config{RequestTimeout: time.Hour}, store)
+	srv.bulkDone.Store(-int64(time.Hour))
+	store.leaderless.Store(true)
+	c, done := dial(t, srv.Addr()), fillBulkGate(srv)
+	c.write(commands)
+	awaitHeldBack(t, srv, 1)
+	done()
+	c.wantLast("-CLUSTERDOWN ", commands)
+}
+
+// hangingStore takes nothing at once. It tells the first key of each Propose, and waits until disk is closed.
+type hangingStore struct {
 	*fakeStore
-	sizes chan int
-	disk  chan struct{}
+	keys chan string
+	disk chan struct{}
 }
 
-func (s sizedStore) Propose(ctx context.Context, reqs []command.Request) []command.Result {
-	s.sizes <- len(reqs)
+func (s hangingStore) Propose(ctx context.Context, reqs []command.Request) []command.Result {
+	s.keys <- string(reqs[0].Commands[0][1])
 	<-s.disk
 	return s.fakeStore.Propose(ctx, reqs)
+}
+
+func (hangingStore) Submit([]command.Request, time.Duration, func([]command.Result), func()) func() {
+	return nil
+}
+
+func TestAnApplicationPassesTheLargeValuesOfAnImport(t *testing.T) {
+	t.Parallel()
+	const importers, sideBySide = 4, 2
+	store := hangingStore{newFakeStore(), make(chan string, importers+1), make(chan struct{})}
+	srv := startServer(t, Config{}, store)
+	var clients []*testClient
+	for range importers {
+		c := dial(t, srv.Addr())
+		c.offer(frame("SET", "large", strings.Repeat("v", bulkWidth)))
+		clients = append(clients, c)
+	}
+	awaitHeldBack(t, srv, importers-sideBySide)
+	for range sideBySide {
+		<-store.keys
+	}
+	app, pipeline := dial(t, srv.Addr()), strings.Repeat(frame("INCR", "n"), bulkCommands)
+	app.want("+PONG", "PING")
+	app.write(pipeline)
+	if next := <-store.keys; next != "n" {
+		t.Errorf("%s is next", next)
+	}
+	close(store.disk)
+	app.wantLast(fmt.Sprint(":", bulkCommands), pipeline)
+	for _, c := range clients {
+		if got := c.read(); got != "+OK" {
+			t.Errorf("an importer is answered %s", got)
+		}
+	}
+	mustBeFree(t, srv.bulk)
 }

@@ -54,6 +54,7 @@ func (c *convoy) send() (taken bool) {
 		return true
 	}
 	for _, m := range c.members {
+		m.endBulkTurn(nil)
 		m.leave()
 		m.handOver()
 	}

@@ -82,9 +82,9 @@ func (r *run) oneTurn(items []item, tried bool) int {
 	return len(items)
 }
 
-// inTurn calls propose, which carries items out, when it is their turn. If that has not come in the
-// time that a request has, or the connection has ended, it gives their reply.
-func (r *run) inTurn(items []item, propose func()) (refusal *command.Error) {
+// inTurn calls propose, which carries items out, when it is their turn and there is room for the replies to answered.
+// If that does not come in time, or the connection has ended, it gives their reply.
+func (r *run) inTurn(items, answered []item, propose func()) (refusal *command.Error) {
 	s := r.s
 	if _, work := r.labour(items); work > 0 && !s.leaderless {
 		gate := s.server.labour
@@ -102,6 +102,11 @@ func (r *run) inTurn(items []item, propose func()) (refusal *command.Error) {
 		_, work = r.labour(items) // or thousands who were taken for slow would pass one by one
 		gate.complete(turn, work)
 	}
+	s.awaitRoomFor(answered) // first: who does not read his replies must not hold up all bulk
+	if refusal := s.awaitBulkTurn(volumeOf(items)); refusal != nil {
+		return refusal
+	}
+	defer s.endBulkTurn(nil)
 	propose()
 	return nil
 }

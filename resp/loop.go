@@ -209,6 +209,9 @@ func (s *session) start() step {
 			return stepMore
 		}
 	}
+	if !s.tryBulkTurn(volumeOf(s.run.items)) {
+		return s.leave()
+	}
 	if s.lane != nil {
 		s.lane.gather(s)
 	} else {
@@ -258,6 +261,7 @@ func (s *session) halfDone() {
 
 // carriedOut is called with the results of what start has sent.
 func (s *session) carriedOut(results []command.Result) {
+	s.endBulkTurn(results)
 	if s.server.tracking.some.Load() { // which has to be told first
 		go s.goOn(results, nil)
 		return

@@ -163,15 +163,9 @@ func (s *session) transactionRides() bool {
 
 // inParts carries out writes, and the reads among them, in as few steps as they allow.
 func (r *run) inParts(items []item) {
-	pipelines := &r.s.server.pipelines
-	if len(items) > shortBatch {
-		pipelines.Add(1)
-		defer pipelines.Add(-1)
-	}
 	tried := false // a laborious command was among them
 	for rest, mixed := items, r.reads; len(rest) > 0; {
-		share := rest[:shareOf(len(rest), int(pipelines.Load()))]
-		n, write := r.affordable(share[:r.oneTurn(share, tried)]), true
+		n, write := r.affordable(rest[:r.oneTurn(rest, tried)]), true
 		if mixed {
 			n, write = r.nextPart(rest[:n])
 		}
@@ -179,10 +173,7 @@ func (r *run) inParts(items []item) {
 		if !write {
 			r.s.keepPace(0)
 			r.read(part)
-		} else if refusal := r.inTurn(part, func() {
-			r.s.awaitRoomFor(part)
-			r.propose(part, nil)
-		}); refusal != nil {
+		} else if refusal := r.inTurn(part, part, func() { r.propose(part, nil) }); refusal != nil {
 			part = rest // each further one would wait as long
 			answerAll(part, command.Fail(refusal))
 		}

@@ -380,6 +380,7 @@ func (s *session) proposeThen(reqs []command.Request, taken func()) []command.Re
 	if results == nil {
 		results = s.server.store.Propose(s.server.requests.context(), reqs)
 	}
+	s.endBulkTurn(results)
 	s.noteWait(began, results[len(results)-1].Err)
 	return results
 }

@@ -31,11 +31,12 @@ type Server struct {
 	failures   failures
 	backlog    *backlog
 	batches    longBatches
-	pipelines  atomic.Int32 // long ones that write at the moment
 	turnstiles turnstiles
 	gate       *gate
-	exit       *gate // of replies
-	labour     *gate // of work for the state machine
+	exit       *gate        // of replies
+	labour     *gate        // of work for the state machine
+	bulk       *gate        // of what the Store is given
+	bulkDone   atomic.Int64 // by the stopwatch, when some was carried out last
 	rates      rates
 	memory     memoryPeak
 	counted    atomic.Value // the last []keyCount
@@ -115,7 +116,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.slow, s.backlog, s.flusher = newSlowlog(s.live), newBacklog(&s.live.clientMemory), newFlusher()
 	s.batches.limit, s.turnstiles = &s.live.clientMemory, newTurnstiles()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
-	s.labour = newGate(labourWidth, 1, &s.stats)
+	s.labour, s.bulk = newGate(labourWidth, 1, &s.stats), newGate(bulkWidth, 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.lastID.Store(firstClientID())

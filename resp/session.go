@@ -43,6 +43,7 @@ type session struct {
 	out        []byte    // replies not yet pushed
 	leaving    departure // replies that are being made, or about to be emitted
 	inLine     *claim    // at the exit, of a call that blocks; nil: none
+	bulkTurn   *claim    // of the writes that are under way; nil: they are not bulk
 	told       hearers   // of what it has published just now
 	lane       *lane     // of the event loop that serves it now; nil: none does
 	turn       *turn     // what it has to say goes out at the end of this; nil: at once

@@ -368,8 +368,7 @@ func (s *session) execWrites(tx *transaction) error {
 		return nil
 	}
 	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{}
-	refusal := s.run.inTurn(exec, func() {
-		s.awaitRoomFor(tx.queue)
+	refusal := s.run.inTurn(exec, tx.queue, func() {
 		remembered := s.rememberInLog(tx.queue)
 		sent := time.Now()
 		results := s.propose([]command.Request{tx.request})

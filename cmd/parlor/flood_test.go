@@ -44,7 +44,8 @@ func (f flood) run(ctx context.Context, t *testing.T, m *member) (done, failed i
 	return sent.Load() - errs.Load(), errs.Load()
 }
 
-// beside floods a node for some checkpoints, while one more client writes a little at each node.
+// beside floods a node for some checkpoints, while one more client writes a little at each node. At that one an
+// application does as well, whose values are bulk, and a visitor.
 func (f flood) beside(t *testing.T, g *localGroup, flooded *member) {
 	began := time.Now()
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -58,6 +59,12 @@ func (f flood) beside(t *testing.T, g *localGroup, flooded *member) {
 		}
 		others.Go(func() { t.Run(where, func(t *testing.T) { writeBeside(ctx, t, dialRaw(t, m.resp)) }) })
 	}
+	others.Go(func() {
+		t.Run("10 KB", func(t *testing.T) {
+			sendBeside(ctx, t, dialRaw(t, flooded.resp), "SET", "cart", strings.Repeat("v", 10_000))
+		})
+	})
+	others.Go(func() { t.Run("a visitor", func(t *testing.T) { browseBeside(ctx, t, flooded) }) })
 	done, failed := f.run(ctx, t, flooded)
 	others.Wait()
 	t.Logf("the flood: %.0f writes a second, %d failed", float64(done)/time.Since(began).Seconds(), failed)
@@ -91,13 +98,34 @@ func (f flood) killIn(t *testing.T, g *localGroup) {
 
 // writeBeside tells how a load is for somebody else, who writes a little until ctx ends, and then closes c.
 func writeBeside(ctx context.Context, t *testing.T, c *rawClient) {
+	sendBeside(ctx, t, c, "INCR", "beside")
+}
+
+func sendBeside(ctx context.Context, t *testing.T, c *rawClient, command ...string) {
 	defer c.close()
+	timeBeside(ctx, t, func() bool {
+		c.send(command...)
+		return c.flush(t, 1)[0][0] != '-'
+	})
+}
+
+// browseBeside is writeBeside for a visitor of demoSite, who goes from page to page.
+func browseBeside(ctx context.Context, t *testing.T, m *member) {
+	visitor := newPerson(t, "a visitor", nil)
+	var visit struct{ Token string }
+	timeBeside(ctx, t, func() bool {
+		visitor.token = visit.Token
+		page := map[string]string{"site": "demo", "url": "http://" + m.http + "/demo/" + strconv.Itoa(rand.Int())}
+		return visitor.once(t.Context(), m.http, "POST", "/v1/visitor/page", page, &visit) == nil
+	})
+}
+
+func timeBeside(ctx context.Context, t *testing.T, write func() (done bool)) {
 	var took []time.Duration
 	failed := 0
 	for pace := time.Tick(20 * time.Millisecond); len(took) == 0 || ctx.Err() == nil; <-pace {
 		began := time.Now()
-		c.send("INCR", "beside")
-		if c.flush(t, 1)[0][0] == '-' {
+		if !write() {
 			failed++
 		}
 		took = append(took, time.Since(began).Round(time.Millisecond))

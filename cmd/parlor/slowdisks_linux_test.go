@@ -84,7 +84,7 @@ func TestFloodFigures(t *testing.T) {
 	iops := slowRequests(t)
 	disks := []string{slowDisk(t, iops), slowDisk(t, iops), slowDisk(t, iops)} // first: they go after the nodes
 	t.Setenv("GOMEMLIMIT", "1GiB")
-	g := startGroup(t, len(disks), nil)
+	g := startGroup(t, len(disks), demoSite())
 	fillKeys(t, g.leader(t), 0, keys)
 	for i, m := range g.members {
 		m.moveTo(t, disks[i])
@@ -96,8 +96,12 @@ func TestFloodFigures(t *testing.T) {
 	t.Run("an import", func(t *testing.T) { flood{keys: keys, clients: 1, pipeline: 500}.beside(t, g, leader) })
 	t.Run("imports", func(t *testing.T) { imports.beside(t, g, leader) })
 	t.Run("imports at a follower", func(t *testing.T) { imports.beside(t, g, follower) })
+	t.Run("thousands", func(t *testing.T) { flood{keys: keys, clients: 3000, pipeline: 32}.beside(t, g, leader) })
+	t.Run("thousands without pipelines", func(t *testing.T) {
+		flood{keys: keys, clients: 3000, pipeline: 1, bytes: 4000}.beside(t, g, leader)
+	})
 	t.Run("large values at a follower", func(t *testing.T) {
-		flood{keys: 1000, clients: 50, pipeline: 1, bytes: 512 << 10}.beside(t, g, follower)
+		flood{keys: 1000, clients: 100, pipeline: 1, bytes: 512 << 10}.beside(t, g, follower)
 	})
 }
 

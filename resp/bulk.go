@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -20,6 +21,8 @@ const (
 	bulkWidth = 4 << 20
 	// heaviest is how much of it a turn takes at most: two go side by side, and light ones beside them.
 	heaviest = bulkWidth * 3 / 8
+	// crowdWeight is how much other writes may come to before they are a crowd's: so many bytes, or 2048 commands.
+	crowdWeight = 1 << 20
 )
 
 // volume is how much some commands are.
@@ -63,11 +66,37 @@ func markBulk(reqs []command.Request) {
 		v.addRequest(&reqs[i])
 	}
 	if v.bulk() {
-		for i := range reqs {
-			reqs[i].Bulk = true
-		}
+		letOthersPass(reqs)
 	}
 }
+
+func letOthersPass(reqs []command.Request) {
+	for i := range reqs {
+		reqs[i].Bulk = true
+	}
+}
+
+// crowdScale weighs the writes that the Store has and that are not bulk by themselves. Those of thousands of
+// connections are together, and the chat is to pass them. Any goroutine may call it.
+type crowdScale struct{ weight atomic.Int64 }
+
+// join is told of requests that are about to go to the Store: all bulk, or none. leave is to be
+// called with what it gives when they have their results.
+func (c *crowdScale) join(reqs []command.Request) (weight int64) {
+	if reqs[0].Bulk {
+		return 0
+	}
+	var v volume
+	for i := range reqs {
+		v.addRequest(&reqs[i])
+	}
+	if weight = int64(v.weight()); c.weight.Add(weight) > crowdWeight {
+		letOthersPass(reqs)
+	}
+	return weight
+}
+
+func (c *crowdScale) leave(weight int64) { c.weight.Add(-weight) }
 
 // tryBulkTurn says whether so much may go to the Store now. If so, endBulkTurn is to be called.
 func (s *session) tryBulkTurn(v volume) bool {

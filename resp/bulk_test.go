@@ -61,6 +61,37 @@ func TestWhoSendsMuchLetsOthersPass(t *testing.T) {
 	}
 }
 
+// While there is no leader, one client after the other sends a little.
+func TestTheShortWritesOfACrowdAreBulk(t *testing.T) {
+	t.Parallel()
+	const bytes = bulkyWrites / 2
+	set := frame("SET", "k", strings.Repeat("v", bytes-len("SETk")))
+	for name, sends := range map[string]string{"in convoys": set, "by themselves": frame("MULTI") + set + frame("EXEC")} {
+		t.Run(name, func(t *testing.T) {
+			store := bulkStore{newFakeStore(), make(chan bool)}
+			srv := startServer(t, Config{RequestTimeout: time.Hour}, store)
+			var clients []*testClient
+			store.leaderless.Store(true)
+			for i := range crowdWeight/bytes + 1 {
+				c := dial(t, srv.Addr())
+				c.want(`"ready"`, "ECHO", "ready")
+				c.write(sends)
+				if bulk := <-store.seen; bulk != (i == crowdWeight/bytes) {
+					t.Errorf("write %d is bulk: %v", i, bulk)
+				}
+				clients = append(clients, c)
+			}
+			store.leaderless.Store(false)
+			for _, c := range clients {
+				c.wantLast("OK", sends)
+			}
+			if clients[0].write(sends); <-store.seen {
+				t.Error("so is one when the crowd has gone")
+			}
+		})
+	}
+}
+
 // In a convoy each connection counts by itself, and a short write does not pass the long one before it.
 func TestAllOfAConnectionIsBulkOrNone(t *testing.T) {
 	set := startServer(t, Config{}, newFakeStore()).catalog.find([]byte("SET"))

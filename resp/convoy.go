@@ -12,6 +12,7 @@ type convoy struct {
 	server  *Server
 	members []member
 	proposal
+	weight    int64                  // in the crowd
 	answered  chan<- struct{}        // is told when all have their replies; nil: nobody waits
 	onResults func([]command.Result) // arrived, made once
 }
@@ -36,6 +37,9 @@ func (c *convoy) join(s *session) {
 	c.members = append(c.members, member{s, c.add(s.run.items)})
 }
 
+// bulk says whether the writes of its members are, until it is sent.
+func (c *convoy) bulk() bool { return c.requests[0].Bulk }
+
 // send gives the convoy away. It says false if the Store cannot take it at once:
 // then the goroutine of each connection proposes its own. What gives it up is kept by
 // the first: only Close does that, to all.
@@ -45,6 +49,7 @@ func (c *convoy) send() (taken bool) {
 	for _, m := range c.members {
 		m.run.began = began
 	}
+	c.weight = srv.crowd.join(c.requests)
 	if first.begin(func() func() {
 		return srv.store.Submit(c.requests, srv.config.RequestTimeout, c.onResults, srv.endTold)
 	}) {
@@ -53,6 +58,7 @@ func (c *convoy) send() (taken bool) {
 		}
 		return true
 	}
+	srv.crowd.leave(c.weight)
 	for _, m := range c.members {
 		m.endBulkTurn(nil)
 		m.leave()
@@ -68,6 +74,7 @@ const answeredTogether = 64
 // arrived is called with the results of all.
 func (c *convoy) arrived(results []command.Result) {
 	c.members[0].halfDone()
+	c.server.crowd.leave(c.weight)
 	for some := range slices.Chunk(c.members, answeredTogether) {
 		for _, m := range some {
 			m.carriedOut(results[:m.requests])

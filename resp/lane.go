@@ -51,10 +51,10 @@ func (l *lane) inStep() bool { return l.only && l.steady == steadyAfter }
 // breakStep is called when the loop serves anything but short writes.
 func (l *lane) breakStep() { l.steady = 0 }
 
-// gather has the writes that a connection has collected go with the next convoy.
+// gather has the writes that a connection has collected go with the next convoy. Who may pass bulk does not go with it.
 func (l *lane) gather(s *session) {
 	bulky := argBytes(s.run.items) >= bulkyWrites
-	if bulky {
+	if bulky || l.convoy != nil && l.convoy.bulk() != (s.bulkTurn != nil) {
 		l.send()
 	}
 	if bulky || len(s.run.items) > shortWrites {

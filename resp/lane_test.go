@@ -135,6 +135,7 @@ func TestWritesOfManyGoTogether(t *testing.T) {
 		if got := c.store.submitted(); len(got) > n/10 {
 			t.Errorf("the writes of %d clients were submitted by %v", n, got)
 		}
+		waitFor(t, "none to count as a crowd", func() bool { return c.server.crowd.weight.Load() == 0 })
 	}
 }
 
@@ -146,6 +147,18 @@ func TestLongWritesGoByThemselves(t *testing.T) {
 		c.want(i, "+OK")
 	}
 	if got := c.store.submitted(); !slices.Equal(got, []int{1, 1, 1}) {
+		t.Errorf("submitted by %v", got)
+	}
+}
+
+// A convoy is answered as a whole, so who went with a pipeline would have passed it in vain.
+func TestShortWritesDoNotGoWithBulk(t *testing.T) {
+	c := newWriters(t, 2, time.Hour, &heldStore{fakeStore: newFakeStore()})
+	set := frame("SET", "k", "v")
+	c.atOnce(strings.Repeat(set, bulkCommands), set)
+	c.want(0, "+OK")
+	c.want(1, "+OK")
+	if got := c.store.submitted(); len(got) != 2 {
 		t.Errorf("submitted by %v", got)
 	}
 }

@@ -374,8 +374,10 @@ func (s *session) proposeThen(reqs []command.Request, taken func()) []command.Re
 	}
 	began := s.server.stopwatch()
 	var results []command.Result
-	if taken != nil {
+	if taken != nil { // those who block are served in order, so none may be passed for a crowd's sake
 		results = s.submit(reqs, taken)
+	} else {
+		defer s.server.crowd.leave(s.server.crowd.join(reqs))
 	}
 	if results == nil {
 		results = s.server.store.Propose(s.server.requests.context(), reqs)

@@ -37,6 +37,7 @@ type Server struct {
 	labour     *gate        // of work for the state machine
 	bulk       *gate        // of what the Store is given
 	bulkDone   atomic.Int64 // by the stopwatch, when some was carried out last
+	crowd      crowdScale
 	rates      rates
 	memory     memoryPeak
 	counted    atomic.Value // the last []keyCount

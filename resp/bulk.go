@@ -139,6 +139,9 @@ func (s *session) waitInBulkLine(turn *claim) bool {
 		return false
 	case <-srv.requests.context().Done():
 	}
+	if s.tracker.Load() != nil { // he hears of no change meanwhile, and his cache grows stale
+		return false
+	}
 	hangup, stop := s.guard.watchHangup()
 	defer stop()
 	for srv.bulkPatience() > 0 {

@@ -142,6 +142,7 @@ func TestBulkWaitsBeforeTheStoreAndOthersPass(t *testing.T) {
 			srv := startServer(t, Config{}, newFakeStore())
 			patient, killed, quick := dial(t, srv.Addr()), dial(t, srv.Addr()), dial(t, srv.Addr())
 			patient.want("+PONG", "PING")
+			awaitRest(t, srv)
 			patient.write(commands)
 			patient.wantLast(":1", commands)
 			id := killed.do("CLIENT", "ID")[1:]
@@ -157,6 +158,22 @@ func TestBulkWaitsBeforeTheStoreAndOthersPass(t *testing.T) {
 			patient.wantLast(":2", commands)
 			mustBeFree(t, srv.bulk)
 		})
+	}
+}
+
+// The store does not take it at once, and from the third time on it is seen to change nothing.
+func TestBulkThatDoesNotComeToTheStoreEndsItsTurn(t *testing.T) {
+	t.Parallel()
+	store := &heldStore{fakeStore: newFakeStore(), refuse: true}
+	srv := startServer(t, Config{}, store)
+	c, commands := dial(t, srv.Addr()), strings.Repeat(frame("DEL", "none"), bulkCommands)
+	c.want("+PONG", "PING")
+	awaitRest(t, srv)
+	for range tryAfter + 1 {
+		c.write(commands)
+		c.wantLast(":0", commands)
+		mustBeFree(t, srv.bulk)
+		commands = frame("ECHO", "not for the event loop") + commands
 	}
 }
 
@@ -204,6 +221,10 @@ func TestBulkWaitsInALineThatMovesForAsLongAsItsClientDoes(t *testing.T) {
 	awaitHeldBack(t, srv, 2)
 	_ = gone.conn.Close()
 	awaitHeldBack(t, srv, 1) // so the time of both is over
+	caching := dial(t, srv.Addr())
+	caching.want("+OK", "CLIENT", "TRACKING", "ON")
+	caching.write(commands)
+	caching.wantLast("-BUSY ", commands)
 	patient.write(commands)
 	done()
 	patient.wantLast(":1", commands)

@@ -140,6 +140,44 @@ func BenchmarkScan(b *testing.B) {
 	}
 }
 
+// BenchmarkLongScan passes all rows of a list.
+func BenchmarkLongScan(b *testing.B) {
+	for _, c := range []struct {
+		name           string
+		inFile, behind int
+		every          int // of the rows in the file, one in so many is written again; 0: none
+	}{
+		{"file", benchRows, 0, 0},
+		{"overlay", 0, benchRows, 0},
+		{"file, then overlay", benchRows / 2, benchRows / 2, 0},
+		{"one in 100 changed", benchRows, 0, 100},
+		{"one in 2 changed", benchRows, 0, 2},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			db := benchDB(b, 0)
+			push := func(from, to, step int) {
+				t := db.Begin()
+				for i := from; i < to && step > 0; i += step {
+					t.Set(binary.BigEndian.AppendUint64([]byte("lobject 1"), uint64(i)), fmt.Append(nil, "element", i))
+				}
+				t.Commit(State{Index: db.state.Index + 1})
+			}
+			push(0, c.inFile, 1)
+			checkpoint(b, db)
+			push(c.inFile, c.inFile+c.behind, 1)
+			push(0, c.inFile, c.every)
+			for b.Loop() {
+				_ = db.View(func(r Reader, _ State) error {
+					r.Ascend([]byte("lobject 1"), []byte("lobject 2"), func(_, _ []byte) bool { return true })
+					r.Descend([]byte("lobject 1"), []byte("lobject 2"), func(_, _ []byte) bool { return true })
+					return nil
+				})
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*2*benchRows), "ns/row")
+		})
+	}
+}
+
 func BenchmarkView(b *testing.B) {
 	db := benchDB(b, 0)
 	fill(db, 0, 1000)

@@ -17,7 +17,8 @@ type merge struct {
 	from, to []byte  // of the range
 	used     uint8   // bit i: layers[i] gave, or hid, the present row
 	only     *cursor // the one that is not past the end, if all others are
-	fromDB   bool    // the present row belongs to the data file
+	giver    *cursor // that the present row is of
+	streak   int     // rows that it has given since another layer had one
 	key      []byte
 	value    []byte
 }
@@ -44,7 +45,7 @@ var merges = sync.Pool{New: func() any { return new(merge) }}
 // sorted.
 func newMerge(v *view, from, to []byte, p patience) *merge {
 	m := merges.Get().(*merge)
-	m.from, m.to = from, to
+	m.from, m.to, m.streak = from, to, 0
 	low, high := shelvesOf(from, to)
 	m.addOverlay(v.active, low, high)
 	if v.frozen != nil {
@@ -194,7 +195,10 @@ func (m *merge) pick(direction int) bool {
 	if live == 1 {
 		m.only = &m.layers[best]
 	}
-	return m.stand(&m.layers[best])
+	if m.giver != &m.layers[best] || m.used != 1<<best {
+		m.giver, m.streak = &m.layers[best], 0
+	}
+	return m.stand(m.giver)
 }
 
 // gaveUp says whether the merge has ended because it would have to wait for the disk.
@@ -202,21 +206,8 @@ func (m *merge) gaveUp() bool { return m.layers[m.n-1].file.gaveUp }
 
 // stand makes the row at a cursor the present one, if there is one.
 func (m *merge) stand(c *cursor) bool {
-	m.key, m.value, m.fromDB = c.key, c.value, c.file.rows != nil
+	m.key, m.value = c.key, c.value
 	return c.ok
-}
-
-// emit hands the present row to fn.
-func (m *merge) emit(lasting bool, fn func(key, value []byte) bool) bool {
-	if !lasting || !m.fromDB {
-		return fn(m.key, m.value)
-	}
-	// One allocation for both; neither can grow into the other.
-	n := len(m.key)
-	both := make([]byte, n+len(m.value))
-	copy(both, m.key)
-	copy(both[n:], m.value)
-	return fn(both[:n:n], both[n:])
 }
 
 func (c *cursor) seek(from []byte) {

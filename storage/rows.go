@@ -108,11 +108,17 @@ func (r *fileRows) open(key, stored []byte) []byte {
 
 // unsealed takes the sum off a stored value, which must agree with it.
 func unsealed(key, stored []byte) ([]byte, error) {
-	n := len(stored) - sumSize
-	if n < 0 || binary.BigEndian.Uint32(stored[n:]) != rowSum(key, stored[:n]) {
+	if !sumAgrees(key, stored) {
 		return nil, fmt.Errorf("row %.80q does not agree with its sum", key)
 	}
+	n := len(stored) - sumSize
 	return stored[:n:n], nil
+}
+
+// sumAgrees says whether a stored value agrees with its sum.
+func sumAgrees(key, stored []byte) bool {
+	n := len(stored) - sumSize
+	return n >= 0 && binary.BigEndian.Uint32(stored[n:]) == rowSum(key, stored[:n])
 }
 
 // rowWriter puts rows into the rows of a transaction that writes.
@@ -193,9 +199,9 @@ func (w *rowWriter) put(key, value []byte) (err error) {
 	at := len(w.memory)
 	w.memory = append(w.memory, value...)
 	w.memory = binary.BigEndian.AppendUint32(w.memory, rowSum(key, value))
-	sealed := w.memory[at:len(w.memory):len(w.memory)]
-	if w.compares && bytes.Equal(w.bucket.Get(key), sealed) {
+	stored := w.memory[at:len(w.memory):len(w.memory)]
+	if w.compares && bytes.Equal(w.bucket.Get(key), stored) {
 		return nil
 	}
-	return w.bucket.Put(key, sealed)
+	return w.bucket.Put(key, stored)
 }

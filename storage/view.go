@@ -84,7 +84,7 @@ func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) 
 			found(m.key)
 			dead = 0
 		}
-		if !m.emit(w.lasting, fn) {
+		if !m.give(1, w.lasting, fn) {
 			return true
 		}
 		last = m.key
@@ -141,7 +141,7 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 			found(append(bytes.Clone(m.key), 0))
 			dead = 0
 		}
-		if !m.emit(w.lasting, fn) {
+		if !m.give(-1, w.lasting, fn) {
 			return true
 		}
 		until = m.key

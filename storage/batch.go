@@ -99,6 +99,11 @@ func (b *Batch) Look(from, to []byte, fn func(key, value []byte) bool) {
 	b.db.view.ascend(from, to, walk{patience: b.patience()}, fn)
 }
 
+// LookBack implements Writer.
+func (b *Batch) LookBack(from, to []byte, fn func(key, value []byte) bool) {
+	b.db.view.descend(from, to, walk{patience: b.patience()}, fn)
+}
+
 // Set implements Writer. It panics if the key is empty or a limit is
 // exceeded: callers check what comes from clients.
 func (b *Batch) Set(key, value []byte) { b.put(validRow(key, value), false) }

@@ -186,6 +186,11 @@ func (w *weave) ownWhile(turn func(key []byte) bool) (last []byte) {
 // Look implements Writer.
 func (r *Rehearsal) Look(from, to []byte, fn func(key, value []byte) bool) { r.Ascend(from, to, fn) }
 
+// LookBack implements Writer.
+func (r *Rehearsal) LookBack(from, to []byte, fn func(key, value []byte) bool) {
+	r.Descend(from, to, fn)
+}
+
 // Set implements Writer.
 func (r *Rehearsal) Set(key, value []byte) { r.changed.set(validRow(key, value)) }
 

@@ -114,6 +114,8 @@ type Writer interface {
 	// Look is Ascend, but what fn gets dies with the batch. It is for who makes
 	// other rows of what there is.
 	Look(from, to []byte, fn func(key, value []byte) bool)
+	// LookBack is the same for Descend.
+	LookBack(from, to []byte, fn func(key, value []byte) bool)
 	// SetRoom changes one of the Rooms. It is undone and kept with the rows.
 	SetRoom(slot int, r Room)
 }

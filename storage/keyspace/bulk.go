@@ -69,6 +69,15 @@ func (t *Tx) ascend(from, to []byte, fn func(key, value []byte) bool) {
 	}
 }
 
+// descend is ascend in the other direction.
+func (t *Tx) descend(from, to []byte, fn func(key, value []byte) bool) {
+	if t.w != nil && (t.borrowed || t.answering) {
+		t.w.LookBack(from, to, t.budget.walk(fn))
+	} else {
+		t.descendRows(from, to, fn)
+	}
+}
+
 // Borrow has walks hand out slices that die with the Tx, even if it writes,
 // until done is called. It spares who only makes rows of them a copy of each.
 func (t *Tx) Borrow() (done func()) {

@@ -191,7 +191,7 @@ func (t *Tx) lwalk(o *object, from, n int64, reverse bool, fn func(element []byt
 	a, b := listRow(nil, o.id, start), listRow(nil, o.id, start+uint64(n))
 	visit := func(_, v []byte) bool { return fn(v) }
 	if reverse {
-		t.descendRows(a, b, visit)
+		t.descend(a, b, visit)
 	} else {
 		t.ascend(a, b, visit)
 	}

@@ -261,7 +261,7 @@ func (t *Tx) xwalk(o *object, from, to StreamID, reverse bool, fn func(id Stream
 	start, end := entryRange(o.id, from, to)
 	visit := func(k, v []byte) bool { return fn(readStreamID(k[streamHead:]), v) }
 	if reverse {
-		t.descendRows(start, end, visit)
+		t.descend(start, end, visit)
 	} else {
 		t.ascend(start, end, visit)
 	}

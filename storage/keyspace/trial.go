@@ -24,6 +24,8 @@ func (w *trial) SetRun([]storage.Row)                                  { w.chang
 func (w *trial) SetRoom(int, storage.Room)                             { w.change() }
 func (w *trial) Look(from, to []byte, fn func(key, value []byte) bool) { w.Ascend(from, to, fn) }
 
+func (w *trial) LookBack(from, to []byte, fn func(key, value []byte) bool) { w.Descend(from, to, fn) }
+
 // Try calls fn, which writes to w. It is ended where it would change something,
 // and Try says whether it would, or might: see Presumed. w is at the instant of t, a reader; it is the zero
 // Tx, or was used by Try before.

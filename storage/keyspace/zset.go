@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -348,9 +347,7 @@ func (t *Tx) ZEach(key []byte, min, max float64, reverse bool, fn func(member []
 		_, err := t.read(key, ZSet)
 		return err
 	}
-	from := appendScore(nil, unsigned(min))
-	to := binary.BigEndian.AppendUint64(nil, binary.BigEndian.Uint64(appendScore(nil, unsigned(max)))+1)
-	return t.zwalk(key, from, to, reverse, fn)
+	return t.zwalk(key, ScoreEdge(min, false), ScoreEdge(max, true), reverse, fn)
 }
 
 // unsigned makes 0 of -0.
@@ -390,12 +387,17 @@ func (t *Tx) zwalk(key, from, to []byte, reverse bool, fn func(member []byte, sc
 	if o == nil {
 		return err
 	}
-	if !o.apart {
-		walkBody(o.body, from, to, reverse, fn)
-		return nil
-	}
-	t.zrows(o, from, to, reverse, fn)
+	t.zmembers(o, from, to, reverse, fn)
 	return nil
+}
+
+// zmembers is zwalk for who has the sorted set.
+func (t *Tx) zmembers(o *object, from, to []byte, reverse bool, fn func(member []byte, score float64) bool) {
+	if o.apart {
+		t.zrows(o, from, to, reverse, fn)
+	} else {
+		walkBody(o.body, from, to, reverse, fn)
+	}
 }
 
 // zrows is zwalk for a large sorted set.
@@ -411,7 +413,7 @@ func (t *Tx) zrows(o *object, from, to []byte, reverse bool, fn func(member []by
 	}
 	visit := func(k, _ []byte) bool { return fn(k[scoreHead:], readScore(k[scoreHead-8:])) }
 	if reverse {
-		t.descendRows(start, end, visit)
+		t.descend(start, end, visit)
 	} else {
 		t.ascend(start, end, visit)
 	}

@@ -1,11 +1,6 @@
 package keyspace
 
-import (
-	"encoding/binary"
-	"math"
-
-	"github.com/parlorchat/parlor/storage"
-)
+import "github.com/parlorchat/parlor/storage"
 
 // Who reads the ranks of a large sorted set does not pass all members before
 // them: the table counts them, once somebody has asked (storage.Counter). Who writes
@@ -78,44 +73,24 @@ func (t *Tx) placeAt(o *object, rank, n int64, reverse bool) (place []byte, ok b
 	if far < farRank {
 		return nil, false
 	}
+	if reverse {
+		rank = o.count - 1 - rank
+	}
+	if place, ok = t.placeOfRank(o, rank); !ok {
+		t.passedMembers(o, far) // as the caller is about to
+	}
+	return place, ok
+}
+
+// placeOfRank is where the member of a rank stands; ok is false if that is not known.
+func (t *Tx) placeOfRank(o *object, rank int64) (place []byte, ok bool) {
 	prefix, ok := t.counts(o)
 	if !ok {
 		return nil, false
 	}
-	if reverse {
-		rank = o.count - 1 - rank
-	}
 	key, ok := keyAt(t.rows, prefix, rank)
 	if !ok || len(key) < len(prefix) {
-		t.passedMembers(o, far) // as the caller is about to
 		return nil, false
 	}
 	return key[len(prefix):], true
-}
-
-// ZCount is how many members have a score between two, which belong to the range
-// unless they are open.
-func (t *Tx) ZCount(key []byte, min, max float64, minOpen, maxOpen bool) (n int64, err error) {
-	o, err := t.read(key, ZSet)
-	if o == nil || math.IsNaN(min) || math.IsNaN(max) || min > max || min == max && (minOpen || maxOpen) {
-		return 0, err
-	}
-	from, to := scoreEdge(min, minOpen), scoreEdge(max, !maxOpen)
-	if below, ok := t.membersBefore(o, from); ok {
-		if upTo, ok := t.membersBefore(o, to); ok {
-			return upTo - below, nil
-		}
-	}
-	err = t.zwalk(key, from, to, false, func([]byte, float64) bool { n++; return true })
-	t.passedMembers(o, n)
-	return n, err
-}
-
-// scoreEdge is the place before all members of a score, or behind them.
-func scoreEdge(score float64, behind bool) []byte {
-	edge := appendScore(nil, unsigned(score))
-	if behind {
-		binary.BigEndian.PutUint64(edge, binary.BigEndian.Uint64(edge)+1)
-	}
-	return edge
 }

@@ -269,16 +269,17 @@ func TestStringsThatWereLookedAtAreNotKept(t *testing.T) {
 	}
 }
 
-// Nor is a read among writes given copies of rows of which it answers nothing. This test has the process to itself.
+// Nor is a search, or a read among writes, given copies of rows of which it answers nothing. This test has the process to itself.
 func TestReadsInTheLogDoNotCopyWhatTheyPass(t *testing.T) {
 	const elements, each = 400, 10_000
 	l := newLarge(t, elements)
 	for i, long := range numbers(strings.Repeat("v", each), elements) {
 		l.do("HSET", "hash", strconv.Itoa(i), long)
 		l.do("SADD", "set", long)
+		l.do("RPUSH", "list", long)
 	}
 	l.disk.checkpoint(t)
-	for _, line := range []string{"HSCAN hash 0 COUNT 1000 MATCH no", "HRANDFIELD hash 390", "SSCAN set 0 COUNT 1000 MATCH no", "SINTERCARD 2 set set"} {
+	for _, line := range []string{"LPOS list no RANK -1", "LREM list -1 no", "HSCAN hash 0 COUNT 1000 MATCH no", "HRANDFIELD hash 390", "SSCAN set 0 COUNT 1000 MATCH no", "SINTERCARD 2 set set"} {
 		raw := command.New(strings.Fields(line)...)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -131,8 +131,8 @@ func (s *sorting) find(c *command.Call, pattern, element []byte) (value []byte, 
 }
 
 // elementsOf gives the first elements of a list, set or sorted set as they are kept, or from the last
-// one on if reverse; most negative: all.
-func (s *sorting) elementsOf(c *command.Call, key []byte, reverse bool, most int64) (out [][]byte, err error) {
+// one on if reverse; most negative: all. Of a list or sorted set it skips some first.
+func (s *sorting) elementsOf(c *command.Call, key []byte, reverse bool, skip, most int64) (out [][]byte, err error) {
 	tooMany := false
 	add := func(e []byte) bool {
 		if most >= 0 && int64(len(out)) >= most {
@@ -148,11 +148,17 @@ func (s *sorting) elementsOf(c *command.Call, key []byte, reverse bool, most int
 	switch c.Type(key) {
 	case keyspace.None:
 	case keyspace.List:
-		err = c.LEach(key, 0, math.MaxInt64, reverse, add)
+		from, n := skip, int64(math.MaxInt64)
+		if reverse && skip > 0 {
+			length, _ := c.LLen(key) // it is a list
+			from, n = 0, length-skip
+		}
+		err = c.LEach(key, from, n, reverse, add)
 	case keyspace.Set:
 		err = c.SEach(key, add)
 	case keyspace.ZSet:
-		err = c.ZEach(key, math.Inf(-1), math.Inf(1), reverse, func(m []byte, _ float64) bool { return add(m) })
+		all := keyspace.ZRange{From: keyspace.ScoreEdge(math.Inf(-1), false), To: keyspace.ScoreEdge(math.Inf(1), true)}
+		err = c.ZEachIn(key, all, skip, reverse, func(m []byte, _ float64) bool { return add(m) })
 	default:
 		err = command.ErrWrongType
 	}
@@ -272,13 +278,17 @@ func sortElements(readOnly bool) handler {
 			unsorted, s.by, s.alpha = false, nil, true // stored must be the same on every node
 		}
 		if unsorted {
-			elements, err := s.elementsOf(c, args[1], s.desc, s.last())
+			var skip int64
+			if !c.MayChange() && c.Type(args[1]) != keyspace.Set { // what a write passes is part of the log's meaning
+				skip, s.offset = max(s.offset, 0), 0
+			}
+			elements, err := s.elementsOf(c, args[1], s.desc, skip, s.last())
 			if err != nil {
 				return command.Reply{}, err
 			}
 			return s.answer(c, s.limit(elements))
 		}
-		elements, err := s.elementsOf(c, args[1], false, -1)
+		elements, err := s.elementsOf(c, args[1], false, 0, -1)
 		if err != nil {
 			return command.Reply{}, err
 		}

@@ -164,17 +164,45 @@ func (z *zspan) names(c *command.Call, key []byte) (command.Reply, error) {
 // eachInLimit walks what LIMIT leaves of the range.
 func (z *zspan) eachInLimit(c *command.Call, key []byte, fn func(m []byte, score float64) bool) error {
 	skip, left := z.offset, z.limit
-	return z.each(c, key, func(m []byte, score float64) bool {
-		if skip != 0 { // a negative offset skips everything
-			skip--
-			return true
-		}
+	if skip < 0 {
+		skip = math.MaxInt64
+	}
+	take := func(m []byte, score float64) bool {
 		if left == 0 {
 			return false
 		}
 		left--
 		return fn(m, score)
+	}
+	if r, ok := z.between(c, key); ok {
+		return c.ZEachIn(key, r, skip, z.reverse, take)
+	}
+	return z.each(c, key, func(m []byte, score float64) bool {
+		skip--
+		return skip >= 0 || take(m, score)
 	})
+}
+
+// between gives the range as two places, so that nothing outside of it is passed. Names are none where scores
+// differ. A write does without: what it passes is part of the log's meaning (keyspace.Cost).
+func (z *zspan) between(c *command.Call, key []byte) (r keyspace.ZRange, ok bool) {
+	switch {
+	case c.MayChange() || z.kind == byRank:
+		return r, false
+	case z.kind == byScore:
+		return keyspace.ZRange{From: keyspace.ScoreEdge(z.min.score, z.min.open), To: keyspace.ScoreEdge(z.max.score, !z.max.open)}, true
+	}
+	first, last, err := edges(c, key)
+	r = keyspace.ZRange{From: z.minName.edge(first.Score, z.minName.open), To: z.maxName.edge(first.Score, !z.maxName.open)}
+	return r, err == nil && first.Score == last.Score
+}
+
+// edge is the place before or behind the name, among members that all have a score.
+func (b lexBound) edge(score float64, behind bool) keyspace.ZEdge {
+	if b.end != 0 {
+		return keyspace.ScoreEdge(score, b.end > 0)
+	}
+	return keyspace.MemberEdge(keyspace.Scored{Member: b.name, Score: score}, behind)
 }
 
 // expected is how many members are worth room before they are found.
@@ -303,6 +331,9 @@ func zrange(kind rangeKind, reverse bool) handler {
 		if err := z.parse(args[2], args[3], args[4:], kind == byAny, false); err != nil {
 			return command.Reply{}, err
 		}
+		if z.kind == byRank {
+			z.offset = 0 // Redis takes a LIMIT with a count of -1 for none
+		}
 		if !z.scores {
 			return z.names(c, args[1])
 		}
@@ -369,8 +400,8 @@ func countSpan(c *command.Call, args [][]byte, kind rangeKind) (command.Reply, e
 	if err := z.bounds(args[2], args[3]); err != nil {
 		return command.Reply{}, err
 	}
-	if kind == byScore {
-		n, err := c.ZCount(args[1], z.min.score, z.max.score, z.min.open, z.max.open)
+	if r, ok := z.between(c, args[1]); ok {
+		n, err := c.ZCount(args[1], r)
 		return command.Int(n), err
 	}
 	n := int64(0)

@@ -60,3 +60,8 @@ func (c *ColdRows) Ascend(from, to []byte, fn func(key, value []byte) bool) {
 
 // Look is Ascend.
 func (c *ColdRows) Look(from, to []byte, fn func(key, value []byte) bool) { c.Ascend(from, to, fn) }
+
+// LookBack is Descend.
+func (c *ColdRows) LookBack(from, to []byte, fn func(key, value []byte) bool) {
+	c.Descend(from, to, fn)
+}

@@ -69,6 +69,9 @@ func (r *Rows) SetRun(rows []storage.Row) {
 // Look is Ascend.
 func (r *Rows) Look(from, to []byte, fn func(key, value []byte) bool) { r.Ascend(from, to, fn) }
 
+// LookBack is Descend.
+func (r *Rows) LookBack(from, to []byte, fn func(key, value []byte) bool) { r.Descend(from, to, fn) }
+
 // Delete removes a row.
 func (r *Rows) Delete(key []byte) {
 	checkKey(key)

@@ -35,7 +35,7 @@ var Templates = []string{
 
 	"ZADD $Z { $D $M }", "ZADD $Z { $D $m }", "ZADD $Z { $i $m }", "ZADD $Z [ NX|XX ] [ GT|LT ] [ CH ] { $D $M }", "ZADD $Z [ NX|XX ] [ GT|LT ] INCR $D $M",
 	"ZINCRBY $Z $D $M", "ZREM $Z { $M }", "ZREM $Z { $m }", "ZCARD $Z", "ZSCORE $Z $M", "ZMSCORE $Z { $M }", "ZRANK $Z $M", "ZREVRANK $Z $M",
-	"ZCOUNT $Z $B $B", "ZRANGE $Z $J $J [ REV ] [ WITHSCORES ]", "ZRANGE $Z $B $B BYSCORE [ REV ] [ LIMIT $J $J ] [ WITHSCORES ]",
+	"ZCOUNT $Z $B $B", "ZRANGE $Z $J $J [ REV ] [ LIMIT $J -1 ] [ WITHSCORES ]", "ZRANGE $Z $B $B BYSCORE [ REV ] [ LIMIT $J $J ] [ WITHSCORES ]",
 	"ZRANGE $L $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGE $Z $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGESTORE $Z $Z $X $X BYLEX [ REV ]", "ZLEXCOUNT $Z $X $X", "ZREMRANGEBYLEX $Z $X $X", "ZREVRANGE $Z $J $J [ WITHSCORES ]", "ZRANGEBYSCORE $Z $B $B [ WITHSCORES ] [ LIMIT $J $J ]",
 	"ZREVRANGEBYSCORE $Z $B $B [ WITHSCORES ] [ LIMIT $J $J ]", "ZRANGEBYLEX $L $X $X [ LIMIT $J $J ]", "ZREVRANGEBYLEX $L $X $X [ LIMIT $J $J ]",
 	"ZADD $L { 0 $M }", "ZADD $L { 0 $m }", "ZADD $L { 0 $m } 0 $m 0 $m 0 $m", "ZLEXCOUNT $L $X $X", "ZREMRANGEBYLEX $L $X $X", "ZREMRANGEBYRANK $Z $J $J", "ZREMRANGEBYSCORE $Z $B $B",

@@ -176,7 +176,8 @@ func TestWhatHoldsNobodyUpAtTheGate(t *testing.T) {
 	}
 }
 
-// One of those who wait is ended by an admin; another waits for longer than a command may take to come.
+// One of those who wait is ended by an admin; another waits for longer than a command may take to come, and
+// then his TCP does as well.
 func TestClientsThatAreHeldBack(t *testing.T) {
 	t.Parallel()
 	const timeout = 2 * time.Second
@@ -192,13 +193,16 @@ func TestClientsThatAreHeldBack(t *testing.T) {
 	id := ended.do("CLIENT", "ID")[1:]
 	patient.write(set[:5]) // his time begins
 	waitFor(t, "it to be read", func() bool { return srv.Stats().BytesIn.Load() == int64(len(set+frame("CLIENT", "ID"))+5) })
-	patient.offer(set[5:])
+	patient.offer(set[5:100_000])
 	ended.offer(set)
 	awaitHeldBack(t, srv, 2)
 	dial(t, srv.Addr()).want(":1", "CLIENT", "KILL", "ID", id)
 	awaitHeldBack(t, srv, 1)
 	time.Sleep(timeout) // nothing tells that it has passed: nothing is to happen
 	store.leaderless.Store(false)
+	awaitHeldBack(t, srv, 0)
+	time.Sleep(timeout + timeout/20)
+	patient.offer(set[100_000:])
 	if got := patient.read(); got != "+OK" {
 		t.Errorf("who has waited was answered %s", got)
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -49,7 +50,11 @@ func (g *guardConn) passGate(wait bool) error {
 	return g.awaitTurn(arrived, expected)
 }
 
-// awaitTurn holds the client back, for a time that does not count as his.
+// longestBackoff is the most that TCP waits before it sends again what was lost: TCP_RTO_MAX of Linux.
+const longestBackoff = 2 * time.Minute
+
+// awaitTurn holds the client back, for a time that does not count as his. Nor does as much again: a socket that
+// becomes narrow drops what is on its way, and the sender tries again after twice as long each time.
 func (g *guardConn) awaitTurn(arrived, expected int) error {
 	if socket, ok := belowTLS(g.Conn).(interface{ Narrow(int) func() }); ok && g.passage.widen == nil {
 		g.passage.widen = socket.Narrow(heldBackBuffer)
@@ -58,8 +63,8 @@ func (g *guardConn) awaitTurn(arrived, expected int) error {
 	if g.passage.claim = g.gate.await(arrived, expected, g.ended); g.passage.claim == nil {
 		return errConnClosed
 	}
-	if !g.started.IsZero() {
-		g.started = g.started.Add(time.Since(began))
+	if waited := time.Since(began); g.midway() {
+		g.started = cmp.Or(g.started, began).Add(waited + min(waited, longestBackoff))
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func NewStreams(g *link.Guard, advertised string) *Streams {
 	return s
 }
 
-// Serve gives raft a connection and returns when raft has closed it: the port
+// Serve gives the Wire a connection and returns when that has closed it: the port
 // owns it until then.
 func (s *Streams) Serve(conn *tls.Conn) {
 	owned := &ownedConn{Conn: conn, done: make(chan struct{})}
@@ -90,7 +90,7 @@ func (c *ownedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. raft reads nothing of the next request before it has
+// Write implements net.Conn. The Wire reads nothing of the next request before it has
 // answered the one before.
 func (c *ownedConn) Write(p []byte) (int, error) {
 	c.begun = false
@@ -102,14 +102,10 @@ func (c *ownedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Accept is part of raft.StreamLayer.
+// Accept is part of raft.StreamLayer. raft's transport gets no connection: see wire.go.
 func (s *Streams) Accept() (net.Conn, error) {
-	select {
-	case c := <-s.incoming:
-		return c, nil
-	case <-s.open.Done():
-		return nil, net.ErrClosed
-	}
+	<-s.open.Done()
+	return nil, net.ErrClosed
 }
 
 // Close is part of raft.StreamLayer. It ends the connections that were dialled; the port

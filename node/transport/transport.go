@@ -1,7 +1,7 @@
 // Package transport carries raft's requests between the members of a group, over the
 // connections of package link.
 //
-// raft's own transport does the encoding. Around it is what raft 1.7.3 does not do, or
+// raft's own transport sends them, and wire.go receives them. Around these is what raft 1.7.3 does not do, or
 // not well: heartbeats change nothing beside its loop (heartbeats.go), entries go out while this member's disk still writes them (ahead.go),
 // followers hear at once what is committed (commits.go), but no faster than they can carry it out
 // (receive.go), connections that have ended cost nothing (anew.go), nor do members that were away (away.go),
@@ -17,7 +17,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -75,25 +74,6 @@ type Member struct {
 	Silence time.Duration
 	// Absence is after how long without a word a leader counts as gone: raft's HeartbeatTimeout.
 	Absence time.Duration
-}
-
-// Wire is what raft asks of a *raft.NetworkTransport.
-type Wire interface {
-	raft.Transport
-	raft.WithPreVote
-	raft.WithClose
-}
-
-// NewWire is raft's own transport.
-func NewWire(book *Book, streams *Streams, log hclog.Logger) Wire {
-	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		ServerAddressProvider: book,
-		Logger:                log,
-		Stream:                streams,
-		MaxPool:               keptConnections,
-		MaxRPCsInFlight:       1, // pipelining has an open deadlock and gains nothing with batches
-		Timeout:               requestTimeout,
-	})
 }
 
 // position is an entry of the log.

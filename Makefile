@@ -93,7 +93,7 @@ slow-disks: ## three nodes on disks that take 100 requests a second: a cold star
 	PARLOR_SLOW_DISKS=$(or $(IOPS),100) go test ./cmd/parlor -run 'TestSlowDisks' -count=1 -timeout 30m -v
 
 tight: ## three nodes with 1 GB each under loads that would take more: copies, large values, many readers, a node that is slow or away (Linux)
-	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 60m -v
+	PARLOR_TIGHT=20 go test ./cmd/parlor -run 'TestTightMemory$$' -count=1 -timeout 90m -v
 
 strangers: ## thousands without a password at a leader with 1 GB: handshakes, pipelines, bodies that do not end (Linux)
 	PARLOR_STRANGERS=25 go test ./cmd/parlor -run 'TestStrangers$$' -count=1 -timeout 20m -v

@@ -62,7 +62,7 @@ func largeLoads() []load {
 }
 
 // elementLoads are reads of some elements, and removals of one, with 50 clients, one by one.
-// What is there is written before. At the end one client walks over keys.
+// What is there is written before. At the end one client walks over keys, and a list.
 func elementLoads() []load {
 	fill := func(n int, args ...string) []string {
 		return append([]string{"-n", strconv.Itoa(n), "-r", strconv.Itoa(n), "-P", "16"}, args...)
@@ -76,6 +76,8 @@ func elementLoads() []load {
 		{name: "ZRANGE of 20", before: fill(many, "ZADD", "scores", "__rand_int__", "member:__rand_int__"), args: []string{"ZRANGE", "scores", "0", "19"}},
 		{name: "ZRANGE of 20 in the middle", args: []string{"ZRANGE", "scores", "100000", "100019"}},
 		{name: "ZRANGEBYSCORE of 20", args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "0", "20"}},
+		{name: "ZRANGEBYSCORE of 20 behind 2000", args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "2000", "20"}},
+		{name: "ZLEXCOUNT", before: fill(100_000, "ZADD", "names", "0", "name:__rand_int__"), args: []string{"ZLEXCOUNT", "names", "-", "[name:__rand_int__"}},
 		{name: "ZRANK", args: []string{"ZRANK", "scores", "member:__rand_int__"}},
 		{name: "XREVRANGE of 10", before: fill(30_000, "XADD", "stream", "*", "field", "value"), args: []string{"XREVRANGE", "stream", "+", "-", "COUNT", "10"}},
 		{name: "SPOP", before: fill(many, "SADD", "set", "member:__rand_int__"), args: []string{"SPOP", "set"}},
@@ -89,6 +91,7 @@ func elementLoads() []load {
 		{name: "SCAN of 1000 keys with MATCH", args: []string{"SCAN", "0", "COUNT", "1000", "MATCH", "*99"}},
 		{name: "SCAN of 1000 keys with TYPE", args: []string{"SCAN", "0", "COUNT", "1000", "TYPE", "hash"}},
 		{name: "KEYS with a prefix", args: []string{"KEYS", "key:0000000001*"}},
+		{name: "LPOS among 100 000", args: []string{"LPOS", "list", "absent"}},
 	}
 	for _, l := range walks {
 		l.clients, l.pipeline, l.requests = 1, 1, 200

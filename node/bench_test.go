@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,23 @@ func BenchmarkSet(b *testing.B) {
 				b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "set/s")
 			})
 		}
+	}
+}
+
+// BenchmarkLongEntry is what three members take for one request with so many values of a megabyte. They
+// are all of one key, so that checkpoints have little to do.
+func BenchmarkLongEntry(b *testing.B) {
+	g := form(b, 3, nil)
+	set := command.Args{[]byte("SET"), []byte("key"), make([]byte, 1<<20)}
+	for _, mb := range []int{1, 4, 15, 30} {
+		b.Run(fmt.Sprintf("MB=%d", mb), func(b *testing.B) {
+			b.ReportAllocs()
+			for m := g.members[g.leader()]; b.Loop(); {
+				if err := m.Propose(b.Context(), []command.Request{{Commands: slices.Repeat([]command.Args{set}, mb)}})[0].Err; err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
 

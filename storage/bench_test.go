@@ -151,6 +151,7 @@ func BenchmarkLongScan(b *testing.B) {
 		{"overlay", 0, benchRows, 0},
 		{"file, then overlay", benchRows / 2, benchRows / 2, 0},
 		{"one in 100 changed", benchRows, 0, 100},
+		{"one in 9 changed", benchRows, 0, 9}, // each stretch is empty
 		{"one in 2 changed", benchRows, 0, 2},
 	} {
 		b.Run(c.name, func(b *testing.B) {

@@ -6,7 +6,7 @@ import "bytes"
 // a long walk come from the leaf that the one before came from. Such a stretch is given in one loop.
 
 // leastStreak is how many rows one layer has given by itself before a stretch is looked for.
-const leastStreak = 4
+const leastStreak = 8
 
 // horizon is a key that a stretch stays short of.
 type horizon struct {
@@ -14,18 +14,11 @@ type horizon struct {
 	by  int    // the direction of the walk: 1 or -1
 }
 
+// beyond says whether a walk comes to the key before the horizon.
 func (h horizon) beyond(key []byte) bool { return h.key == nil || bytes.Compare(key, h.key)*h.by < 0 }
 
-// orNearer gives the horizon at a key if a walk comes to that first. A nil key is none.
-func (h horizon) orNearer(key []byte) horizon {
-	if key != nil && h.beyond(key) {
-		h.key = key
-	}
-	return h
-}
-
-// give hands the present row to fn, and may go on in a direction with rows that are not deleted; the last of
-// them is the present one then. It says whether fn wants more.
+// give hands the present row to fn, and may go on in a direction with rows that are not deleted; m.key is
+// that of the last of them then. It says whether fn wants more.
 func (m *merge) give(by int, lasting bool, fn func(key, value []byte) bool) (more bool) {
 	c, to := m.giver, fn
 	if lasting && c.file.rows != nil {
@@ -54,8 +47,8 @@ func (m *merge) horizon(by int) horizon {
 		h.key = m.from
 	}
 	for i := range m.n {
-		if c := &m.layers[i]; c.ok && c != m.giver {
-			h = h.orNearer(c.key)
+		if c := &m.layers[i]; c.ok && c != m.giver && h.beyond(c.key) {
+			h.key = c.key
 		}
 	}
 	return h
@@ -90,7 +83,7 @@ func (c *btreeCursor) stretch(h horizon, fn func(key, value []byte) bool) (more 
 }
 
 // stretch moves over the next rows of its leaf, as far as the horizon, while fn wants more. It proves them as
-// Next and Prev do, and leaves it to these to tell of damage, and to send scouts: a leaf of one page is in memory.
+// Next and Prev do, and leaves it to these to tell of damage, and to send scouts, who never stop within a leaf of one page.
 func (c *fileCursor) stretch(h horizon, fn func(key, value []byte) bool) (more bool) {
 	w, ok := c.c.(*walker)
 	if !ok {
@@ -100,7 +93,6 @@ func (c *fileCursor) stretch(h horizon, fn func(key, value []byte) bool) (more b
 	if int64(len(leaf.bytes)) > w.tree.pageSize {
 		return true
 	}
-	h = h.orNearer(c.lookout.edge)
 	end := lastOfWalk(leaf.count, h.by)
 	whole := h.beyond(leaf.key(end)) && sumAgrees(leaf.row(end))
 	for leaf.at != end {

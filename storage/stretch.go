@@ -14,8 +14,8 @@ type horizon struct {
 	by  int    // the direction of the walk: 1 or -1
 }
 
-// beyond says whether a walk comes to the key before the horizon.
-func (h horizon) beyond(key []byte) bool { return h.key == nil || bytes.Compare(key, h.key)*h.by < 0 }
+// takesIn says whether a walk comes to the key before the horizon.
+func (h horizon) takesIn(key []byte) bool { return h.key == nil || bytes.Compare(key, h.key)*h.by < 0 }
 
 // give hands the present row to fn, and may go on in a direction with rows that are not deleted; m.key is
 // that of the last of them then. It says whether fn wants more.
@@ -47,7 +47,7 @@ func (m *merge) horizon(by int) horizon {
 		h.key = m.from
 	}
 	for i := range m.n {
-		if c := &m.layers[i]; c.ok && c != m.giver && h.beyond(c.key) {
+		if c := &m.layers[i]; c.ok && c != m.giver && h.takesIn(c.key) {
 			h.key = c.key
 		}
 	}
@@ -69,10 +69,10 @@ func lastOfWalk(n, by int) int { return max((n-1)*by, 0) }
 // stretch moves over the next rows of its leaf, as far as a tombstone or the horizon, while fn wants more.
 func (c *btreeCursor) stretch(h horizon, fn func(key, value []byte) bool) (more bool) {
 	end := lastOfWalk(c.leaf.len(), h.by)
-	whole := h.beyond(c.leaf.row(end).key)
+	whole := h.takesIn(c.leaf.row(end).key)
 	for c.i != end {
 		r := c.leaf.row(c.i + h.by)
-		if r.value == nil || !whole && !h.beyond(r.key) {
+		if r.value == nil || !whole && !h.takesIn(r.key) {
 			break
 		}
 		if c.i += h.by; !fn(r.key, r.value) {
@@ -94,10 +94,10 @@ func (c *fileCursor) stretch(h horizon, fn func(key, value []byte) bool) (more b
 		return true
 	}
 	end := lastOfWalk(leaf.count, h.by)
-	whole := h.beyond(leaf.key(end)) && sumAgrees(leaf.row(end))
+	whole := h.takesIn(leaf.key(end)) && sumAgrees(leaf.row(end))
 	for leaf.at != end {
 		key, stored := leaf.row(leaf.at + h.by)
-		if !whole && !h.beyond(key) || bytes.Compare(key, c.last) != h.by || !sumAgrees(key, stored) {
+		if !whole && !h.takesIn(key) || bytes.Compare(key, c.last) != h.by || !sumAgrees(key, stored) {
 			break
 		}
 		leaf.at, c.last = leaf.at+h.by, key

@@ -372,10 +372,10 @@ func (t *Tx) ZEachByMember(key, min, max []byte, reverse bool, fn func(member []
 	}
 	var from, to []byte
 	if min != nil {
-		from = append(appendScore(nil, score), min...)
+		from = MemberEdge(Scored{min, score}, false)
 	}
 	if max != nil {
-		to = append(append(appendScore(nil, score), max...), 0)
+		to = MemberEdge(Scored{max, score}, true)
 	}
 	return t.zwalk(key, from, to, reverse, fn)
 }

@@ -21,6 +21,7 @@ const (
 
 // pacer is the table, which knows how its checkpoint gets on: see storage.DB.
 type pacer interface {
+	AheadOfSchedule() bool
 	Outrun(beyond int64) bool
 	OverRation(bytes int64, within time.Duration) bool
 }
@@ -50,7 +51,8 @@ func (b *brake) hold(ctx context.Context, weight, memory int64) (waited time.Dur
 
 // holds says whether an entry is to wait on.
 func (b *brake) holds(weight int64, waited time.Duration) bool {
-	if (weight >= heavyEntry || weight >= lightEntry && waited < shortBrake) && b.table.Outrun(0) {
+	briefly := weight >= lightEntry && waited < shortBrake
+	if briefly && b.table.AheadOfSchedule() || (briefly || weight >= heavyEntry) && b.table.Outrun(0) {
 		return true
 	}
 	apart := time.Since(b.since)

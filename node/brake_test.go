@@ -13,6 +13,8 @@ type slowTable struct {
 	rate float64
 }
 
+func (slowTable) AheadOfSchedule() bool { return false }
+
 func (s slowTable) Outrun(int64) bool { return time.Now().Before(s.ends) }
 
 func (s slowTable) OverRation(bytes int64, within time.Duration) bool {
@@ -39,6 +41,24 @@ func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
 			b := brake{table: slowTable{time.Now().Add(c.lasts), c.rate}, since: time.Now()}
 			if waited := b.hold(t.Context(), c.weight, c.weight); waited != c.want {
 				t.Errorf("%s: it has waited for %v, want %v", name, waited, c.want)
+			}
+		})
+	}
+}
+
+// gloomyTable expects its checkpoint to take much longer than it does.
+type gloomyTable struct{ slowTable }
+
+func (gloomyTable) AheadOfSchedule() bool { return true }
+
+func TestAWrongScheduleCostsAnEntryAMomentAtMost(t *testing.T) {
+	for weight, want := range map[int64]time.Duration{lightEntry - 1: 0, lightEntry: shortBrake, heavyEntry: shortBrake} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), longBrake)
+			defer cancel()
+			b := brake{table: gloomyTable{}}
+			if waited := b.hold(ctx, weight, 0); waited != want {
+				t.Errorf("one of %d bytes has waited for %v, want %v", weight, waited, want)
 			}
 		})
 	}

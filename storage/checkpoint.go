@@ -78,6 +78,8 @@ func (c *Checkpoint) Write(m Meta) error {
 	defer db.writing.Store(false)
 	db.pace.begin(c.rows.rows)
 	defer db.pace.end()
+	db.schedule.begin(started)
+	defer func() { db.schedule.end(time.Now()) }()
 	db.crash("checkpoint-begins")
 	db.orderFrozen(c.rows)
 	rows := newFiling(c.rows)
@@ -221,7 +223,7 @@ func (db *DB) unhurried(usual int) int {
 	if db.lull.lasts() {
 		return least
 	}
-	return max(int(float64(usual)*min(1-db.room(), 1)), least)
+	return max(int(float64(usual)*min(1-db.leisure(), 1)), least)
 }
 
 // ofAnyPages gives steps for rows that have been counted out already.

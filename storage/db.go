@@ -215,6 +215,7 @@ type DB struct {
 	writing    atomic.Bool    // a checkpoint is being written
 	pace       pace           // of it
 	lull       lull           // of the writers beside it
+	schedule   schedule       // of both
 
 	outline      outline
 	overlayBytes atomic.Int64

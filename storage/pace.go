@@ -74,6 +74,9 @@ func (p *pace) sincePressed(press bool) (part float64) {
 // the checkpoint has done anything.
 const headStart = 1.0 / 4
 
+// due is which part of that room they may have taken after a part of the checkpoint.
+func due(part float64) float64 { return headStart + (1-headStart)*part }
+
 // Outrun says whether writers should wait a moment: since they began to press they
 // have taken more of the room that was left in memory than the checkpoint under way
 // has done of what was left of it. Who lets them all go on to Options.OverlayHard has
@@ -84,7 +87,7 @@ func (db *DB) Outrun(beyond int64) bool {
 	part := db.pace.sincePressed(db.pressed() && db.writing.Load())
 	active, may, most := db.used(beyond)
 	full := most <= max(beyond/2, 1) // the checkpoint alone has all that, or nearly: the next write may be as large
-	outrun := full || float64(active-may/2) > float64(most-may/2)*(headStart+(1-headStart)*part)
+	outrun := full || float64(active-may/2) > float64(most-may/2)*due(part)
 	if outrun {
 		db.lull.end()
 	}

@@ -130,8 +130,10 @@ const (
 // and not at all when somebody waits for the end of it.
 func (db *DB) pause(worked time.Duration) {
 	_, rests := db.lull.state()
-	if rests = max(rests, restFactor*db.room()); rests > 0 {
+	if rests = max(rests, restFactor*db.leisure()); rests > 0 {
+		began := time.Now()
 		db.rest(time.Duration(float64(worked) * rests))
+		db.schedule.noteRest(time.Since(began))
 	}
 }
 

@@ -55,19 +55,19 @@ func (db *DB) writeJournal(j *journal) error {
 	if err != nil {
 		return fmt.Errorf("writing the journal: %w", err)
 	}
-	began := time.Now()
+	began, untold := time.Now(), 0
 	w := &steadyFile{File: f, rest: func() {
+		db.pace.journalled(untold)
 		db.pause(time.Since(began))
-		began = time.Now()
+		began, untold = time.Now(), 0
 	}}
 	err = j.encode(w, func(n int) {
 		if n == j.rows.rows/2 {
 			db.crash("journal-half")
 		}
-		if n%journalStep == 0 {
-			db.pace.journalled(journalStep)
-		}
+		untold++
 	})
+	db.pace.journalled(untold)
 	if err == nil {
 		err = Shed(f, w.written, func(took time.Duration) bool { db.pause(took); return true })
 	}
@@ -84,9 +84,6 @@ func (db *DB) writeJournal(j *journal) error {
 	db.crash("journal-named")
 	return nil
 }
-
-// journalStep is after how many rows of a journal its progress is noted.
-const journalStep = 1 << 10
 
 // encode writes the journal; after each row it tells how many there are.
 func (j *journal) encode(to io.Writer, written func(n int)) error {

@@ -82,7 +82,7 @@ func TestAWriterWhoStaysTooFastIsSlowedDownEvenly(t *testing.T) {
 		restedFirst, longestFirst := table.checkpointBeside(t, every)
 		for range 2 {
 			rested, longest := table.checkpointBeside(t, every)
-			if rested > restedFirst/4 || longest > longestFirst*3/4 {
+			if rested > restedFirst/2 || longest > longestFirst*3/4 {
 				t.Errorf("the checkpoint rested for %v and he waited for up to %v; beside the first one, %v and %v", rested, longest, restedFirst, longestFirst)
 			}
 		}

@@ -11,6 +11,7 @@ func tableInFile(t *testing.T, rows int, opt Options) *DB {
 		set(db, 1, string(rowKey(i)), "old")
 	}
 	checkpoint(t, db)
+	db.work.Wait() // who looks for garbage after it takes the lock, and popular rows wait until nobody has that
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.recent = newRecent(opt.LookedUp, 1<<20)

@@ -39,6 +39,9 @@ func (s *session) dispatch(args [][]byte) {
 		}
 		err = s.admit(e, args) // rights may have changed meanwhile
 	}
+	if err == nil && e.spec.Rewrite != nil {
+		args = e.spec.Rewrite(args)
+	}
 	switch {
 	case err != nil:
 		s.reject(e, err)

@@ -54,6 +54,11 @@ type Spec struct {
 	// not modify args in place.
 	Prepare func(args [][]byte) ([][]byte, error)
 
+	// Rewrite, if any, gives the arguments that are carried out in the place of a client's: so a
+	// write can be mended without another feature level. Unlike Prepare it takes no time and
+	// refuses nothing. The arity has been checked. It must not modify args in place.
+	Rewrite func(args [][]byte) [][]byte
+
 	// Run carries the command out. args[0] is the name as the client wrote
 	// it; the arity has been checked. Each argument may be kept, the list of
 	// them not. If it returns an error, whatever it wrote is undone and the

@@ -104,6 +104,9 @@ var copying = map[string]bool{
 	"ZDIFFSTORE": true, "ZINTERSTORE": true, "ZUNIONSTORE": true, "ZRANGESTORE": true,
 }
 
+// rewritten are the writes that go into the log with other arguments than their clients have sent.
+var rewritten = map[string]func(args [][]byte) [][]byte{"ZRANGESTORE": withoutLimitOfRanks}
+
 func (e entry) spec(g group) command.Spec {
 	rw, speed := "read", "slow"
 	if e.flags&command.Write != 0 {
@@ -132,7 +135,7 @@ func (e entry) spec(g group) command.Spec {
 	return command.Spec{
 		Name: e.name, Arity: e.arity, Flags: e.flags, Summary: e.summary, Group: g.name, Since: e.since,
 		Categories: categories, First: e.keys[0], Last: e.keys[1], Step: e.keys[2],
-		Args: parseSyntax(e.syntax), Run: e.run,
+		Args: parseSyntax(e.syntax), Rewrite: rewritten[e.name], Run: e.run,
 	}
 }
 

@@ -44,6 +44,9 @@ func (o *ours) do(args ...string) command.Reply {
 	if !spec.ArityOK(len(args)) {
 		return command.Fail(command.ErrArity(strings.ToLower(args[0])))
 	}
+	if spec.Rewrite != nil {
+		raw = spec.Rewrite(raw)
+	}
 	call := command.Call{Now: o.state.Now, Rand: o.rand}
 	var reply command.Reply
 	run := func(tx *keyspace.Tx) error {

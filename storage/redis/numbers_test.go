@@ -32,6 +32,20 @@ func TestLongNumbers(t *testing.T) {
 	`))
 }
 
+// Redis refuses a LIMIT with ranks, but takes one whose count is -1 for none.
+func TestALimitOfRanksIsIgnored(t *testing.T) {
+	play(t, newOurs(), `
+		ZADD z 1 a 2 b 3 c 4 d => 4
+		ZRANGE z 0 2 LIMIT 1 -1 => ["a" "b" "c"]
+		ZRANGESTORE y z 0 2 LIMIT 1 -1 => 3
+		ZRANGESTORE y z 0 1 LIMIT -5 -1 REV => 2
+		ZRANGE y 0 -1 => ["c" "d"]
+		ZRANGESTORE y z 1 4 BYSCORE LIMIT 1 -1 => 3
+		ZRANGESTORE y z 0 2 LIMIT 1 1 => -ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX
+		ZRANGESTORE y z 0 x LIMIT 1 -1 => -ERR value is not an integer or out of range
+	`)
+}
+
 // Where scores differ names are not in order; what is found is what Redis finds
 // in a small set.
 func TestNamesOfDifferentScores(t *testing.T) {

@@ -349,6 +349,20 @@ func (z *zspan) parse(first, second []byte, options [][]byte, any, store bool) e
 	return z.bounds(first, second)
 }
 
+// withoutLimitOfRanks takes LIMIT n -1 out of a ZRANGESTORE by rank, which Redis takes for none. In the log it
+// skips n members, and what an entry does must stay as it is.
+func withoutLimitOfRanks(args [][]byte) [][]byte {
+	var z zspan
+	if z.options(args[5:], true, true) != nil || z.kind != byRank || z.offset == 0 {
+		return args
+	}
+	plain := args[:5:5]
+	if z.reverse {
+		plain = append(plain, []byte("REV"))
+	}
+	return plain
+}
+
 func zrangestore(c *command.Call, args [][]byte) (command.Reply, error) {
 	var z zspan
 	if err := z.parse(args[3], args[4], args[5:], true, true); err != nil {

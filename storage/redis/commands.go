@@ -105,7 +105,10 @@ var copying = map[string]bool{
 }
 
 // rewritten are the writes that go into the log with other arguments than their clients have sent.
-var rewritten = map[string]func(args [][]byte) [][]byte{"ZRANGESTORE": withoutLimitOfRanks}
+var rewritten = map[string]func(args [][]byte) [][]byte{
+	"ZRANGESTORE":      rewriteRangeStore,
+	"ZREMRANGEBYSCORE": func(args [][]byte) [][]byte { return withClosedBounds(args, 2, 3) },
+}
 
 func (e entry) spec(g group) command.Spec {
 	rw, speed := "read", "slow"

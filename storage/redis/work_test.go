@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // A short read holds up writers, and is ended when it has looked at too many rows. Some
@@ -88,6 +89,31 @@ func TestQuestionsAboutAPartLookAtThatPart(t *testing.T) {
 		}) {
 			t.Errorf("%s looks at more than %d rows", line, rows)
 		}
+	}
+}
+
+// Players who have not scored yet are most of a leaderboard.
+func TestAWriteDoesNotPassTheMembersAtAnOpenBound(t *testing.T) {
+	o := newOurs()
+	for i := range 5000 {
+		o.do("ZADD", "z", "0", strconv.Itoa(i))
+	}
+	for _, line := range []string{
+		"ZREMRANGEBYSCORE z (0 +inf", "ZREMRANGEBYSCORE z -inf (0",
+		"ZRANGESTORE y z (0 1 BYSCORE", "ZRANGESTORE y z -1 (0 BYSCORE",
+		"ZRANGESTORE y z 1 (0 BYSCORE REV", "ZRANGESTORE y z (0 -1 REV BYSCORE LIMIT 0 5",
+	} {
+		o.do("ZADD", "z", "5e-324", "least", "-5e-324", "nearly")
+		args := command.New(strings.Fields(line)...)
+		spec := o.table.Find(args[0])
+		_ = o.state.Write(func(tx *keyspace.Tx) error {
+			var got string
+			spent, _ := tx.Afford(unlimited, func() { got = show(outcome(spec.Run(&command.Call{Tx: tx}, spec.Rewrite(args)))) })
+			if got != "1" || spent.Work > 500 {
+				t.Errorf("%s gives %s, for %d units of work", line, got, spent.Work)
+			}
+			return nil
+		})
 	}
 }
 

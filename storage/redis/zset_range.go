@@ -3,6 +3,8 @@ package redis
 import (
 	"bytes"
 	"math"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -349,18 +351,41 @@ func (z *zspan) parse(first, second []byte, options [][]byte, any, store bool) e
 	return z.bounds(first, second)
 }
 
-// withoutLimitOfRanks takes LIMIT n -1 out of a ZRANGESTORE by rank, which Redis takes for none. In the log it
-// skips n members, and what an entry does must stay as it is.
-func withoutLimitOfRanks(args [][]byte) [][]byte {
+// rewriteRangeStore gives a ZRANGESTORE closed bounds of scores, and takes LIMIT n -1 out of one by rank. Redis takes that
+// for none; in the log it skips n members, and what an entry does must stay as it is.
+func rewriteRangeStore(args [][]byte) [][]byte {
 	var z zspan
-	if z.options(args[5:], true, true) != nil || z.kind != byRank || z.offset == 0 {
+	switch {
+	case z.options(args[5:], true, true) != nil:
+	case z.kind == byScore && z.reverse:
+		return withClosedBounds(args, 4, 3)
+	case z.kind == byScore:
+		return withClosedBounds(args, 3, 4)
+	case z.kind == byRank && z.offset != 0 && z.reverse:
+		return append(args[:5:5], []byte("REV"))
+	case z.kind == byRank && z.offset != 0:
+		return args[:5]
+	}
+	return args
+}
+
+// withClosedBounds puts the next number in the place of an open bound, at args[low] or args[high]. A write passes all
+// members that have the score of an open one (see between), and these may be millions.
+func withClosedBounds(args [][]byte, low, high int) [][]byte {
+	return withClosedBound(withClosedBound(args, low, math.Inf(1)), high, math.Inf(-1))
+}
+
+func withClosedBound(args [][]byte, at int, inward float64) [][]byte {
+	if !bytes.HasPrefix(args[at], []byte("(")) {
 		return args
 	}
-	plain := args[:5:5]
-	if z.reverse {
-		plain = append(plain, []byte("REV"))
+	b, err := parseScoreBound(args[at])
+	if err != nil || b.score == inward { // there is no next one
+		return args
 	}
-	return plain
+	args = slices.Clone(args)
+	args[at] = strconv.AppendFloat(nil, math.Nextafter(b.score, inward), 'g', -1, 64)
+	return args
 }
 
 func zrangestore(c *command.Call, args [][]byte) (command.Reply, error) {

@@ -197,7 +197,7 @@ func (m *Maker) argument(kind string) string {
 	case "D":
 		return m.Pick("0", "1", "1.5", "-2", "3.25", "100", "-0.5", "1e10", "1e-7", "inf", "-inf", strconv.Itoa(n(20)))
 	case "B":
-		return m.Pick("-inf", "+inf", "0", "1", "(1", "(1.5", "-2", "(-2", "3", "100", "(inf", strconv.Itoa(n(300)))
+		return m.Pick("-inf", "+inf", "0", "1", "(1", "(1.5", "-2", "(-2", "3", "100", "(inf", "(-inf", "(0", strconv.Itoa(n(300)))
 	case "X":
 		return m.Pick("-", "+", "[m1", "(m1", "[m5", "(member:1", "[many:1", "(many:2", "[", "(", "[zzz", "[many:"+strconv.Itoa(n(250)))
 	case "T":

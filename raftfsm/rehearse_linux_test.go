@@ -70,6 +70,14 @@ func (w *twins) chill(t *testing.T) {
 	}
 }
 
+// isCold says whether the cold one still takes its table for that. A command that finds thousands of rows in
+// memory, such as a SORT with patterns, ends it, and from then on few commands notice that they wait.
+func (w *twins) isCold() bool {
+	b := w.cold.db.Begin()
+	defer b.Abort()
+	return b.Cold()
+}
+
 // apply has both carry an entry out, and fails unless all that they tell of it is the same.
 func (w *twins) apply(requests []command.Request) {
 	var items []Item
@@ -99,7 +107,7 @@ func TestDifferentialOfAMemberThatRehearses(t *testing.T) {
 	total, seed := redistest.Game(t, 6000)
 	w, maker := newTwins(t), redistest.Maker{R: rand.New(rand.NewPCG(seed, 0))}
 	for left, queue := total, 0; left > 0; queue += 2 {
-		if queue == queues {
+		if queue == queues || !w.isCold() {
 			w.chill(t)
 			queue = 0
 		}

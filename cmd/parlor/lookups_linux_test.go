@@ -25,7 +25,7 @@ func TestColdFigures(t *testing.T) {
 	g := startGroup(t, 1, nil)
 	m := g.members[0]
 	c := dialRaw(t, m.resp)
-	for _, line := range []string{"MSET | k# #", "HSET hash | # value", "SADD set | #", "ZADD zset | # #", "XADD stream # field value"} {
+	for _, line := range []string{"MSET | k# #", "HSET hash | # value", "HSETEX timed EX 86400 FIELDS 5000 | # value", "SADD set | #", "ZADD zset | # #", "XADD stream # field value"} {
 		for from := 0; from < all; from += some {
 			c.doEach(t, line, some, func(i int) string { return strconv.Itoa(from + i + 1) })
 		}
@@ -37,7 +37,7 @@ func TestColdFigures(t *testing.T) {
 	for _, line := range []string{
 		"MSET | k# #", "MULTI ; INCR k# ; EXEC", "MULTI ; GET k# ; EXEC", "SORT some BY k* STORE to", "SCAN 0 COUNT 5000 TYPE hash",
 		"HSET hash | # other", "SPOP set 5000", "SINTERSTORE to some set", "ZADD zset | #.5 #",
-		"XREADGROUP GROUP g gone STREAMS stream 0", "XDEL stream | #",
+		"XREADGROUP GROUP g gone STREAMS stream 0", "XDEL stream | #", "HTTL timed FIELDS 5000 | #", "DUMP timed",
 	} {
 		g.restartCold(t, m)
 		c := dialRaw(t, m.resp)

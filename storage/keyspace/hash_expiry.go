@@ -393,6 +393,23 @@ func (t *Tx) HTimed(key []byte) bool {
 	return o != nil && o.timed != 0
 }
 
+// HFirstTime gives the time in ms at which the next field of a hash expires; 0: none does, or there is no hash.
+func (t *Tx) HFirstTime(key []byte) (first int64) {
+	o := t.find(key)
+	if o == nil || o.timed == 0 {
+		return 0
+	}
+	if o.apart {
+		return t.dueFields(o, func([]byte) bool { return true })
+	}
+	for _, f := range t.fields(o) {
+		if f.at != 0 && (first == 0 || f.at < first) {
+			first = f.at
+		}
+	}
+	return first
+}
+
 // HEachTimed is HEach with the time at which each field expires, 0: never.
 func (t *Tx) HEachTimed(key []byte, fn func(field, value []byte, at int64) bool) error {
 	o, err := t.read(key, Hash)
@@ -407,5 +424,39 @@ func (t *Tx) HEachTimed(key []byte, fn func(field, value []byte, at int64) bool)
 		}
 		return nil
 	}
-	return t.HEach(key, func(field, value []byte) bool { return fn(field, value, t.timeOf(o, field)) })
+	var times fieldTimes
+	return t.HEach(key, func(field, value []byte) bool { return fn(field, value, times.of(t, o, field)) })
+}
+
+// fieldTimes is timeOf for who walks the fields of a large hash. Their times lie in the same order, so
+// these are walked too, a part at a time: the disk is read ahead of a walk, and not of look-ups.
+type fieldTimes struct {
+	part map[string]int64 // by field; nil: none was read yet
+	next []byte           // the first row behind it; nil: there is none
+	row  []byte
+}
+
+// timesPart is how many bytes of rows that is, about.
+const timesPart = 1 << 20
+
+func (f *fieldTimes) of(t *Tx, o *object, field []byte) int64 {
+	f.row = timeOfRow(f.row[:0], o.id, field)
+	if f.part == nil || f.next != nil && bytes.Compare(f.row, f.next) >= 0 {
+		f.readOn(t)
+	}
+	return f.part[string(field)]
+}
+
+func (f *fieldTimes) readOn(t *Tx) {
+	f.part, f.next = map[string]int64{}, nil
+	size := 0
+	t.look(f.row, storage.EndOf(f.row[:timeOfHead-placeSize]), func(k, v []byte) bool {
+		if size >= timesPart {
+			f.next = bytes.Clone(k)
+			return false
+		}
+		size += len(k) + len(v)
+		f.part[string(k[timeOfHead:])] = int64(binary.BigEndian.Uint64(v))
+		return true
+	})
 }

@@ -119,6 +119,23 @@ func (t *Tx) loadElements(i int, o *object, elements Names) {
 	t.loadRows(rows)
 }
 
+// LoadTimes is LoadElements for who asks when fields expire.
+func (t *Tx) LoadTimes(i int, key []byte, fields Names) {
+	some := t.namesAhead(i, fields)
+	if some == nil {
+		return
+	}
+	t.Load([]Wanted{{DB: t.db, Key: key, Elements: some}})
+	if o := t.wantedObject(Wanted{DB: t.db, Key: key}); o.apart && o.timed != 0 {
+		t.loadRows(gather(0, len(some), func(rows [][]byte, i int) [][]byte {
+			if len(some[i]) > MaxElement {
+				return rows
+			}
+			return append(rows, timeOfRow(nil, o.id, some[i]))
+		}))
+	}
+}
+
 // loadAhead is LoadAhead for who knows the rows.
 func (t *Tx) loadAhead(i, n int, needs func(rows [][]byte, i int) [][]byte) {
 	if to, now := t.ahead(i, n); now {

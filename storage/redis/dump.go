@@ -46,7 +46,7 @@ func dump(c *command.Call, args [][]byte) (command.Reply, error) {
 		err = c.SEach(key, func(m []byte) bool { return add(m) })
 	case keyspace.Hash:
 		n, _ = c.HLen(key)
-		if first := firstFieldTime(c, key); first != 0 {
+		if first := c.HFirstTime(key); first != 0 {
 			b, err = dumpTimedHash(c, b, key, n, first)
 			break
 		}

@@ -16,21 +16,6 @@ type timedField struct {
 	at           int64
 }
 
-// firstFieldTime is when the first field of a hash expires, 0 if none does. Those that
-// have expired and are still to be removed do not count.
-func firstFieldTime(c *command.Call, key []byte) (first int64) {
-	if !c.HTimed(key) {
-		return 0
-	}
-	_ = c.HEachTimed(key, func(_, _ []byte, at int64) bool { // it is a hash
-		if at != 0 && (first == 0 || at < first) {
-			first = at
-		}
-		return true
-	})
-	return first
-}
-
 // dumpTimedHash appends a hash of n fields, of which some expire.
 func dumpTimedHash(c *command.Call, b, key []byte, n, first int64) ([]byte, error) {
 	b = append(b, rdbHashTimed)

@@ -140,7 +140,7 @@ func httl(unit int64, relative bool) handler {
 		}
 		out := make([]command.Reply, len(fields))
 		for i, f := range fields {
-			c.LoadElements(i, args[1], keyspace.Each(fields))
+			c.LoadTimes(i, args[1], keyspace.Each(fields))
 			at, ok, err := c.HExpireAt(args[1], f)
 			switch {
 			case err != nil:

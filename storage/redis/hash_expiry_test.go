@@ -200,3 +200,22 @@ func TestAHashIsDumpedRightAfterItsFieldHasExpired(t *testing.T) {
 		}
 	}
 }
+
+// Its times are read in several parts.
+func TestAHashOfLongFieldsIsDumpedWithAllTheirTimes(t *testing.T) {
+	const fields = 900
+	o, name := newOurs(), func(i int) string { return fmt.Sprintf("%08000d", i) }
+	for i := range fields {
+		if o.do("HSET", "h", name(i), "v"); i%3 != 0 {
+			o.do("HPEXPIRE", "h", fmt.Sprint(i), "FIELDS", "1", name(i))
+		}
+	}
+	o.state.Now += 100 // some wait to be swept
+	play(t, o, "HLEN h => 833")
+	o.do("RESTORE", "copy", "0", string(o.do("DUMP", "h").Str))
+	for i := range fields {
+		if got, want := show(o.do("HPTTL", "copy", "FIELDS", "1", name(i))), show(o.do("HPTTL", "h", "FIELDS", "1", name(i))); got != want {
+			t.Errorf("field %d has %s, and had %s", i, got, want)
+		}
+	}
+}

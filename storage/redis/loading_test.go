@@ -75,7 +75,7 @@ func TestCommandsWaitForTheDiskOnceForManyRows(t *testing.T) {
 		"MGET | k#", "MSET | k# v", "MSETNX | k#x v", "DEL | k#", "EXISTS | k#", "BITOP OR to | k#", "PFCOUNT | k#x", "PFMERGE to | k#x",
 		"SCAN 0 COUNT 320 TYPE string", "SORT some BY k*", "SORT some GET k*x->field GET # STORE to", "SETRANGE long 5 " + strings.Repeat("w", 2<<20),
 		"HSET hash | # w", "HDEL hash | #", "HMGET hash | #", "HRANDFIELD hash 320", "HSETEX hash FXX FIELDS 320 | # w", "HTTL hash FIELDS 320 | #",
-		"HSET timed | # w", "HDEL timed | #", "HEXPIRE timed 200 FIELDS 320 | #", "HGETDEL timed FIELDS 320 | #",
+		"HSET timed | # w", "HDEL timed | #", "HEXPIRE timed 200 FIELDS 320 | #", "HGETDEL timed FIELDS 320 | #", "HTTL timed FIELDS 320 | #", "DUMP timed",
 		"SADD set | #x", "SREM set | #", "SMISMEMBER set | #", "SPOP set 320", "SRANDMEMBER set -320",
 		"SINTERSTORE to some set", "SDIFFSTORE to some set", "SUNIONSTORE to | k#x", "SINTER some others set",
 		"ZADD zset | 1 #", "ZADD zset GT | 1 #", "ZREM zset | #", "ZMSCORE zset | #", "GEOPOS zset | #", "ZRANDMEMBER zset 320",

@@ -22,6 +22,7 @@ type strictPager struct {
 	absent map[int64]bool // by page of the system
 	asked  map[int64]bool
 	asks   int
+	beside func() // what happens while somebody waits; may be nil
 }
 
 func systemPages(s span) (pages []int64) {
@@ -50,6 +51,9 @@ func (p *strictPager) await(mapped []byte, s span) {
 		delete(p.absent, page)
 	}
 	p.protect(mapped, s, unix.PROT_READ)
+	if p.beside != nil {
+		p.beside()
+	}
 }
 
 func (p *strictPager) protect(mapped []byte, s span, how int) {
@@ -395,6 +399,19 @@ func TestAWalkAsksForLeavesOfSeveralPagesTogether(t *testing.T) {
 	c.walk(t, func(s *Snapshot) { s.Ascend(nil, nil, func(_, _ []byte) bool { return true }) })
 	if asks := c.pager.asks - before; asks > n/10 {
 		t.Errorf("%d requests for %d rows", asks, n)
+	}
+}
+
+// While a slow disk reads what is ahead of it, others find thousands of rows in memory.
+func TestAWalkReadsAheadWhateverOthersFind(t *testing.T) {
+	c := newColdTable(t, evenRows(20_000, 100))
+	walk := func() {
+		c.walk(t, func(s *Snapshot) { s.Ascend(nil, nil, func(_, _ []byte) bool { return true }) })
+	}
+	alone, _ := c.costs(walk)
+	c.pager.beside = func() { c.file.cache.warmth.Store(warmAfter) }
+	if waits, _ := c.costs(walk); waits != alone {
+		t.Errorf("%d waits, and %d where nobody else reads", waits, alone)
 	}
 }
 

@@ -155,7 +155,7 @@ func (l *lookout) arrive(key, value []byte) bool {
 func (l *lookout) send(key []byte) bool {
 	l.blind = 0
 	r, done := l.tree.bring(errand{kind: l.way, key: key, ahead: l.ahead}, l.patience)
-	if l.edge = r.edge; !l.tree.cold() {
+	if l.edge = r.edge; !r.waited && !l.tree.cold() { // others may have found much in memory while he waited
 		l.edge, l.ahead = nil, 0
 	}
 	return done

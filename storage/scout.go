@@ -77,6 +77,7 @@ type report struct {
 	edge   []byte // the last key that a walk can go to, or that can be written; nil: he has not come to any
 	passed int64  // bytes of leaves and of large rows
 	damage error  // of a node that nobody else would look at, see toNeighbours
+	waited bool   // for the disk
 }
 
 // errand is what a scout is sent for.
@@ -115,6 +116,7 @@ func (t *tree) bring(e errand, p patience) (r report, done bool) {
 			t.cache.found(len(s.lacking) == 0)
 		}
 		if len(s.lacking) == 0 {
+			s.waited = round > 0
 			return s.report, true
 		}
 		if p.none {

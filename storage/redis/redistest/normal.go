@@ -1,6 +1,8 @@
 package redistest
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -25,10 +27,9 @@ func (d *Duel) normal(args []string, r command.Reply) command.Reply {
 	if name[0] == 'Z' {
 		r = positiveZero(r)
 	}
-	if name == "GET" && strings.HasPrefix(string(r.Str), "HYLL") && len(r.Str) > 16 {
-		clear(r.Str[8:16]) // the cached count, which Redis renews on reading
-	}
 	switch name {
+	case "GET", "GETSET", "GETDEL", "GETEX", "SET", "MGET":
+		return withoutCachedCount(r)
 	case "HGETALL":
 		return Sorted(r, 2)
 	case "HKEYS", "HVALS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "KEYS":
@@ -41,6 +42,17 @@ func (d *Duel) normal(args []string, r command.Reply) command.Reply {
 		}
 	case "XINFO":
 		return MaskInfo(r, len(args) > 3 && strings.EqualFold(args[3], "FULL"))
+	}
+	return r
+}
+
+// withoutCachedCount takes out of HyperLogLogs what PFCOUNT of Redis writes into them.
+func withoutCachedCount(r command.Reply) command.Reply {
+	if len(r.Str) > 16 && bytes.HasPrefix(r.Str, []byte("HYLL")) {
+		r.Str = slices.Concat(r.Str[:8], make([]byte, 8), r.Str[16:])
+	}
+	for i, e := range r.Elems {
+		r.Elems[i] = withoutCachedCount(e)
 	}
 	return r
 }

@@ -16,6 +16,7 @@ type Wanted struct {
 	DB       uint8
 	Key      []byte
 	Elements [][]byte
+	times    bool // when these expire is asked too
 }
 
 // MostWanted is how many keys, and how many elements, Load takes at a time.
@@ -48,7 +49,7 @@ func (t *Tx) Load(wanted []Wanted) {
 		}
 		o := t.wantedObject(w)
 		for i := 0; i < len(w.Elements) && len(rows) < MostWanted; i++ {
-			rows = t.elementRows(rows, &o, w.Elements[i])
+			rows = t.elementRows(rows, &o, w.Elements[i], w.times)
 		}
 	}
 	t.loadRows(rows)
@@ -114,25 +115,15 @@ func (t *Tx) loadElements(i int, o *object, elements Names) {
 	}
 	var rows [][]byte
 	for _, element := range t.namesAhead(i, elements) {
-		rows = t.elementRows(rows, o, element)
+		rows = t.elementRows(rows, o, element, false)
 	}
 	t.loadRows(rows)
 }
 
 // LoadTimes is LoadElements for who asks when fields expire.
 func (t *Tx) LoadTimes(i int, key []byte, fields Names) {
-	some := t.namesAhead(i, fields)
-	if some == nil {
-		return
-	}
-	t.Load([]Wanted{{DB: t.db, Key: key, Elements: some}})
-	if o := t.wantedObject(Wanted{DB: t.db, Key: key}); o.apart && o.timed != 0 {
-		t.loadRows(gather(0, len(some), func(rows [][]byte, i int) [][]byte {
-			if len(some[i]) > MaxElement {
-				return rows
-			}
-			return append(rows, timeOfRow(nil, o.id, some[i]))
-		}))
+	if some := t.namesAhead(i, fields); some != nil {
+		t.Load([]Wanted{{DB: t.db, Key: key, Elements: some, times: true}})
 	}
 }
 
@@ -179,13 +170,14 @@ func (t *Tx) wantedObject(w Wanted) (o object) {
 	return o
 }
 
-// elementRows appends the rows of a field or member, if it has any of its own.
-func (t *Tx) elementRows(rows [][]byte, o *object, element []byte) [][]byte {
+// elementRows appends the rows of a field or member, if it has any of its own. That of a field's time is
+// among them if it is asked for, or will be looked at in any case.
+func (t *Tx) elementRows(rows [][]byte, o *object, element []byte, time bool) [][]byte {
 	prefix := o.placedRows()
 	if prefix == nil || len(element) > MaxElement {
 		return rows
 	}
-	if o.timed != 0 && t.MayChange() || t.someDue(o) {
+	if o.timed != 0 && (time || t.MayChange()) || t.someDue(o) {
 		rows = append(rows, timeOfRow(nil, o.id, element))
 	}
 	return append(rows, append(appendPlace(prefix, place(element)), element...))

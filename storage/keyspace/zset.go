@@ -72,7 +72,7 @@ func (t *Tx) putScored(o *object, members []Scored) (changed bool, err error) {
 		return done, err
 	}
 	for i, m := range members {
-		t.loadAhead(i, len(members), func(rows [][]byte, i int) [][]byte { return t.elementRows(rows, o, members[i].Member) })
+		t.loadAhead(i, len(members), func(rows [][]byte, i int) [][]byte { return t.elementRows(rows, o, members[i].Member, false) })
 		m.Score = unsigned(m.Score) // not -0
 		c, err := t.zadd(o, m)
 		if err != nil {

@@ -449,6 +449,34 @@ func TestOfALargeLeafOnlyTheRowIsRead(t *testing.T) {
 	}
 }
 
+// Of long rows that are known, the system keeps what is used: keys and sums.
+func TestWhatIsNotNeededOfALongRowStaysOnTheDisk(t *testing.T) {
+	c := newColdTable(t, evenRows(12, 1<<19))
+	key, tree := []byte(numbered(5)), &c.base.rows.tree
+	var sums []span
+	c.walk(t, func(s *Snapshot) {
+		s.GetPart(key, 100_000, 1)
+		s.Ascend(nil, nil, func(_, value []byte) bool {
+			end := tree.placeOf(value).to
+			sums = append(sums, span{end, end + sumSize})
+			return true
+		})
+	})
+	_, bytes := c.costs(func() {
+		tree.cache.load(tree.mapped, sums, patience{})
+		c.walk(t, func(s *Snapshot) {
+			s.Get(behind(key))
+			s.Ascend(behind(key), []byte(numbered(6)), func(_, _ []byte) bool { return true })
+			if part, _, _ := s.GetPart(key, 300_000, 2); string(part) != "vv" {
+				t.Errorf("%d bytes are given", len(part))
+			}
+		})
+	})
+	if bytes > 64<<10 {
+		t.Errorf("%d bytes were read", bytes)
+	}
+}
+
 // A checkpoint writes the rows that share a leaf with those that have changed, however many
 // megabytes that are.
 func TestLargeLeavesAreReadAheadOfACheckpoint(t *testing.T) {

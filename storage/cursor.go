@@ -13,6 +13,10 @@ type fileCursor struct {
 	last    []byte // the row given before
 	lookout lookout
 	gaveUp  bool
+
+	// lazy: a long value is left out if its key can be proved without it. Who wants it asks Value.
+	lazy    bool
+	leftOut []byte // as it is stored; nil: the last row was given with its value
 }
 
 // Cursor walks the rows in order. Whoever closes it makes the next one cheaper.
@@ -83,14 +87,32 @@ func (c *fileCursor) giveUp() (key, value []byte) {
 }
 
 func (c *fileCursor) jump(k, v []byte) (key, value []byte) {
-	c.last = k
+	c.last, c.leftOut = k, nil
 	if k == nil {
 		return nil, nil
 	}
 	if !c.lookout.arrive(k, v) {
 		return c.giveUp()
 	}
-	return k, c.rows.open(k, v)
+	if len(v) <= longRow {
+		return k, c.rows.open(k, v)
+	}
+	if c.lazy && c.rows.tree.known(k, v) != nil {
+		c.leftOut = v
+		return k, noBytes
+	}
+	value, done := c.rows.prove(k, v, wholeValue(), c.lookout.patience)
+	if !done {
+		return c.giveUp()
+	}
+	return k, value
+}
+
+// Value gives the value that was left out. It is not done if the cursor has given up.
+func (c *fileCursor) Value() (value []byte, done bool) {
+	value, done = c.rows.prove(c.last, c.leftOut, wholeValue(), c.lookout.patience)
+	c.gaveUp = !done
+	return value, done
 }
 
 // move checks that the walk goes on in its direction.

@@ -71,6 +71,7 @@ type file struct {
 	path  string
 	size  int64 // of the map
 	cache *pageCache
+	long  knownRows
 	// damaged is told when a row is not what was written. It does not return.
 	damaged func(error)
 	damage  atomic.Pointer[error] // see DB.Damage
@@ -333,6 +334,7 @@ func (b *base) read() (err error) {
 		return errors.New("no rows bucket")
 	}
 	b.rows = &fileRows{bucket: bucket, tree: treeOf(bucket, b.file.cache), damaged: b.file.damaged}
+	b.rows.tree.long = &b.file.long
 	meta := b.tx.Bucket(bucketMeta)
 	copy(b.incarnation[:], meta.Get(metaSelf))
 	if v := meta.Get(metaWriting); len(v) == 8 {

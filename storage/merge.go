@@ -20,7 +20,7 @@ type merge struct {
 	giver    *cursor // that the present row is of
 	streak   int     // rows that it has given since another layer had one
 	key      []byte
-	value    []byte
+	value    []byte // of a long row it may be left out until give
 }
 
 // cursor stands at a row of one layer; ok is false past the end of the range.
@@ -52,6 +52,7 @@ func newMerge(v *view, from, to []byte, p patience) *merge {
 		m.addOverlay(v.frozen, low, high)
 	}
 	m.layers[m.n].file = v.base.rows.Cursor(p)
+	m.layers[m.n].file.lazy = true // its rows may be hidden, or beyond the range
 	m.n++
 	return m
 }

@@ -253,7 +253,8 @@ func (o *offlineFile) checkRows(r *CheckReport, progress func(int64)) error {
 // Get implements Reader.
 func (o *offlineFile) Get(key []byte) ([]byte, bool) {
 	v := o.view()
-	return v.get(key, patience{})
+	value, _ := v.getPart(key, wholeValue(), patience{})
+	return value, value != nil
 }
 
 // Ascend implements Reader.

@@ -27,6 +27,7 @@ func rowSum(key, value []byte) uint32 {
 //
 // It proves what it answers: a row by its sum; that there is no row by the
 // sums and the order of the rows on both sides of the gap, and by the way to them (walker.go).
+// Long rows are not read as a whole for that each time (long.go).
 type fileRows struct {
 	bucket  *bbolt.Bucket
 	tree    tree        // of the bucket
@@ -43,41 +44,41 @@ func (r *fileRows) cursor() rowCursor {
 }
 
 // Get gives the value of a row, nil if there is none. It is not done if the reader
-// would have to wait for the disk and will not.
+// would have to wait and will not.
 func (r *fileRows) Get(key []byte, p patience) (value []byte, done bool) {
+	value, _, done = r.GetPart(key, wholeValue(), p)
+	return value, done
+}
+
+// GetPart is Get for who needs only an extent of the value, see Partial.
+func (r *fileRows) GetPart(key []byte, e extent, p patience) (part []byte, length int, done bool) {
 	scouted := r.tree.doubts(key)
 	if !scouted || r.leads.seen(key, r.tree.cache) != 0 {
 		if value, shown := r.follow(key); shown {
 			if scouted {
 				r.tree.cache.found(true)
 			}
-			return value, true
+			return value, len(value), true
 		}
 	}
-	if scouted && !r.reach(key, p) {
-		return nil, false
+	if scouted {
+		if _, done = r.tree.bring(errand{kind: toRow, key: key}, p); !done {
+			return nil, 0, false
+		}
 	}
 	c := r.cursor()
 	defer r.cursors.Put(c)
 	k, v := c.Seek(key)
-	if !scouted && len(v) > blindBytes && !r.reach(key, p) {
-		return nil, false
+	if !bytes.Equal(k, key) {
+		return nil, 0, r.absent(c, key, k, v, p)
 	}
-	if bytes.Equal(k, key) {
-		return r.open(k, v), true
-	}
-	r.absent(c, key, k, v)
-	return nil, true
-}
-
-func (r *fileRows) reach(key []byte, p patience) bool {
-	_, done := r.tree.bring(errand{kind: toRow, key: key}, p)
-	return done
+	part, done = r.prove(k, v, e, p)
+	return part, len(v) - sumSize, done
 }
 
 // absent checks that key belongs between the row at k, where c stands, and
 // the row before.
-func (r *fileRows) absent(c rowCursor, key, k, v []byte) {
+func (r *fileRows) absent(c rowCursor, key, k, v []byte, p patience) (done bool) {
 	var before, value []byte
 	if k == nil {
 		before, value = c.Last()
@@ -85,16 +86,18 @@ func (r *fileRows) absent(c rowCursor, key, k, v []byte) {
 		if bytes.Compare(k, key) < 0 {
 			r.damaged(fmt.Errorf("row %q was found where row %q belongs", k, key))
 		}
-		r.open(k, v)
+		if !r.proveKey(k, v, p) {
+			return false
+		}
 		before, value = c.Prev()
 	}
 	if before == nil {
-		return
+		return true
 	}
 	if bytes.Compare(before, key) >= 0 {
 		r.damaged(fmt.Errorf("row %q was found before where row %q belongs", before, key))
 	}
-	r.open(before, value)
+	return r.proveKey(before, value, p)
 }
 
 // open takes the sum off a stored value.

@@ -17,6 +17,7 @@ type tree struct {
 	pageSize int64
 	root     uint64
 	cache    *pageCache
+	long     *knownRows // of who reads; may be nil
 }
 
 // treeOf gives the tree of the rows, which is valid until their transaction ends or
@@ -25,7 +26,7 @@ func treeOf(rows *bbolt.Bucket, cache *pageCache) tree {
 	if cache.system == nil || rows.Root() == 0 { // 0: so few that they lie in the page that names them
 		return tree{}
 	}
-	return tree{mapOf(rows.Tx()), int64(rows.Tx().DB().Info().PageSize), uint64(rows.Root()), cache}
+	return tree{mapOf(rows.Tx()), int64(rows.Tx().DB().Info().PageSize), uint64(rows.Root()), cache, nil}
 }
 
 // mapOf gives the pages that a transaction has.
@@ -87,6 +88,7 @@ type errand struct {
 	leads *leads   // where he leaves word of these, for his next round and for who reads them; may be nil
 	rows  []row    // of toLeaves
 	most  int64    // bytes of leaves for these, about; one is passed at least
+	bytes span     // of toBytes
 	key   []byte   // of the others
 	ahead int64    // bytes of rows that a walk will pass, about; one row at least is
 	// trusts: only of nodes larger than wholeNode is it asked whether they are in memory.
@@ -99,6 +101,7 @@ const (
 	toRow    errandKind = iota // Get of a key
 	toRows                     // … of several, as far as mostLoaded goes
 	toLeaves                   // writes of rows in ascending order, likewise and as far as writeAhead goes
+	toBytes                    // these, of a row that he has come to
 	upward                     // a walk from the key on
 	downward                   // a walk from the row before it on
 )
@@ -144,6 +147,8 @@ func (s *scout) run(e errand) {
 	case toLeaves:
 		s.until = min(e.most, mostLoaded)
 		s.toLeaves(s.root, e.rows)
+	case toBytes:
+		s.has(e.bytes)
 	default:
 		s.walk(e.key, e.kind == downward, e.ahead)
 	}
@@ -225,7 +230,9 @@ func (s *scout) passRows(n *node, at int) (more bool) {
 	}
 	for i := at; i >= 0 && i < n.count; i += s.step() {
 		row := n.place(i, true)
-		s.has(row)
+		if s.known(n.row(i)) == nil { // else its reader brings what he needs of it
+			s.has(row)
+		}
 		s.edge = n.key(i)
 		if !s.pass(row.to - row.from) {
 			return false

@@ -38,7 +38,7 @@ func FuzzScout(f *testing.F) {
 		for at := 0; at+pageSize <= len(mapped); at += pageSize {
 			binary.NativeEndian.PutUint64(mapped[at:], uint64(at/pageSize)) // each has its number
 		}
-		tr := tree{mapped, pageSize, 2, newPageCache(everything{int64(but)}, new(diskWaits))}
+		tr := tree{mapped, pageSize, 2, newPageCache(everything{int64(but)}, new(diskWaits)), new(knownRows)}
 		rows := fileRows{tree: tr, damaged: func(error) {}}
 		tr.cache.warmth.Store(warmAfter)
 		rows.expect([][]byte{key, behind(key), {}})

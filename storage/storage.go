@@ -40,16 +40,24 @@ func EndOf(prefix []byte) []byte {
 
 // Hurried is a Reader for who must not keep others waiting, as that of a View is.
 type Hurried interface {
-	// GetSoon is Get, unless it finds that it would wait for the disk. Then it
-	// says so. Walk is what helps.
+	// GetSoon is Get, unless it finds that it would wait for the disk, or compare more than
+	// a megabyte with its sum. Then it says so. Walk is what helps.
 	GetSoon(key []byte) (value []byte, ok, done bool)
 	// AscendSoon is Ascend, unless it finds that this takes long for other
 	// reasons than fn: much was written that is not in order yet, many rows
-	// were deleted, or the disk has to be read. Then it ends, for good or in the
+	// were deleted, or as in GetSoon. Then it ends, for good or in the
 	// middle, and says so. Walk is what helps; later the same may be done soon.
 	AscendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool)
 	// DescendSoon is Descend likewise.
 	DescendSoon(from, to []byte, fn func(key, value []byte) bool) (done bool)
+}
+
+// Partial is a Reader that need not read all of a long value for who wants some of it.
+type Partial interface {
+	// GetPart gives n bytes of a row's value from an offset on, fewer where it ends, and how long
+	// the value is. Or it gives all of it, as it always does up to 4 KB. part is nil if there is no
+	// row. Neither at nor n is negative. A Reader that is Hurried gives up where GetSoon would.
+	GetPart(key []byte, at, n int) (part []byte, length int, done bool)
 }
 
 // Fetcher is a Reader that finds rows sooner which it was told of.

@@ -18,11 +18,16 @@ type horizon struct {
 func (h horizon) takesIn(key []byte) bool { return h.key == nil || bytes.Compare(key, h.key)*h.by < 0 }
 
 // give hands the present row to fn, and may go on in a direction with rows that are not deleted; m.key is
-// that of the last of them then. It says whether fn wants more.
+// that of the last of them then. It says whether to go on: fn wants more, and the merge has not given up.
 func (m *merge) give(by int, lasting bool, fn func(key, value []byte) bool) (more bool) {
 	c, to := m.giver, fn
 	if lasting && c.file.rows != nil {
 		to = func(key, value []byte) bool { return fn(copyRow(key, value)) }
+	}
+	if c.file.leftOut != nil {
+		if m.value, more = c.file.Value(); !more {
+			return false
+		}
 	}
 	if !to(m.key, m.value) {
 		return false

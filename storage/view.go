@@ -26,12 +26,13 @@ func (v *view) inMemory(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-func (v *view) get(key []byte, p patience) (value []byte, ok bool) {
+// getPart is fileRows.GetPart for who is patient.
+func (v *view) getPart(key []byte, e extent, p patience) (part []byte, length int) {
 	if value, ok := v.inMemory(key); ok {
-		return value, value != nil
+		return e.of(value)
 	}
-	value, _ = v.base.rows.Get(key, p)
-	return value, value != nil
+	part, length, _ = v.base.rows.GetPart(key, e, p)
+	return part, length
 }
 
 // walk is how rows are walked.
@@ -85,7 +86,7 @@ func (v *view) ascend(from, to []byte, w walk, fn func(key, value []byte) bool) 
 			dead = 0
 		}
 		if !m.give(1, w.lasting, fn) {
-			return true
+			return !m.gaveUp()
 		}
 		last = m.key
 		ok = m.next()
@@ -142,7 +143,7 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 			dead = 0
 		}
 		if !m.give(-1, w.lasting, fn) {
-			return true
+			return !m.gaveUp()
 		}
 		until = m.key
 		ok = m.prev()
@@ -158,24 +159,30 @@ func (v *view) descend(from, to []byte, w walk, fn func(key, value []byte) bool)
 type live DB
 
 func (l *live) Get(key []byte) ([]byte, bool) {
-	value, _ := l.find(key, patience{})
+	value, _, _ := l.find(key, wholeValue(), patience{})
 	return value, value != nil
 }
 
 // GetSoon implements Hurried.
 func (l *live) GetSoon(key []byte) (value []byte, ok, done bool) {
-	value, done = l.find(key, patience{none: true})
+	value, _, done = l.find(key, wholeValue(), patience{none: true})
 	return value, value != nil, done
 }
 
-func (l *live) find(key []byte, p patience) (value []byte, done bool) {
+// GetPart implements Partial.
+func (l *live) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
+	return l.find(key, extent{at, n}, patience{none: true})
+}
+
+func (l *live) find(key []byte, e extent, p patience) (part []byte, length int, done bool) {
 	if value, ok := (*DB)(l).aboveFile(key); ok {
-		return value, true
+		part, length = e.of(value)
+		return part, length, true
 	}
-	if value, done = l.base.rows.Get(key, p); done && l.recent.takes(row{key, value}) {
-		l.popular.note(l.base, key, value)
+	if part, length, done = l.base.rows.GetPart(key, e, p); done && len(part) == length && l.recent.takes(row{key, part}) {
+		l.popular.note(l.base, key, part)
 	}
-	return value, done
+	return part, length, done
 }
 
 func (l *live) Ascend(from, to []byte, fn func(key, value []byte) bool) {
@@ -422,14 +429,20 @@ const searchRows = 4
 
 // Get implements Reader.
 func (s *Snapshot) Get(key []byte) ([]byte, bool) {
-	value, ok := s.view.get(key, s.patience())
+	value, _, _ := s.GetPart(key, 0, MaxValue)
+	return value, value != nil
+}
+
+// GetPart implements Partial. It is always done.
+func (s *Snapshot) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
+	part, length = s.getPart(key, extent{at, n}, s.patience())
 	if shelf := s.active.shelves[key[0]]; shelf != nil && !shelf.ready() {
 		s.db.disordered.Store(int32(key[0]) + 1) // it was a long search
 	}
-	if s.turn.bytes += len(value); !s.goesOn(searchRows + len(value)/RowBytes) {
-		return nil, false
+	if s.turn.bytes += len(part); !s.goesOn(searchRows + len(part)/RowBytes) {
+		return nil, 0, true
 	}
-	return value, ok
+	return part, length, true
 }
 
 // Cold implements Loader.

@@ -35,6 +35,19 @@ func (l *limited) Get(key []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
+// GetPart implements storage.Partial. It is not done only if what it reads from is none.
+func (l *limited) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
+	rows, ok := l.Reader.(storage.Partial)
+	if !ok {
+		return nil, 0, false
+	}
+	if part, length, done = rows.GetPart(key, at, n); !done {
+		l.end()
+	}
+	l.look(part)
+	return part, length, true
+}
+
 func (l *limited) Ascend(from, to []byte, fn func(key, value []byte) bool) {
 	if l.hurried == nil {
 		l.Reader.Ascend(from, to, l.looking(fn))

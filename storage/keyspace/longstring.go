@@ -12,7 +12,7 @@ import (
 // into chunks, a row each, so that such a change costs what a chunk does, and not
 // what the string does. What a chunk's row does not have, because it is short or
 // not there, is zeros: a bit far beyond the end takes one row. A string that is
-// set as a whole is one row again.
+// set as a whole is one row again. Of such a row a reader takes only what he is asked about.
 
 const (
 	// longString is the length up to which a string is one row in any case.
@@ -20,6 +20,8 @@ const (
 	// stringChunk is how many bytes a row has at most: two rows fit into a page of
 	// the data file.
 	stringChunk = 2000
+	// stringHead is more than precedes a string in its meta row.
+	stringHead = 32
 )
 
 func chunkRow(b []byte, object uint64, chunk int64) []byte {
@@ -34,19 +36,40 @@ func (o *object) size() int64 {
 	if o.apart {
 		return o.count
 	}
-	return int64(len(o.body))
+	return int64(len(o.body) + o.unread)
+}
+
+// getPart is storage.Partial's GetPart, for all rows. A writer gets the whole, which he needs for the hash of the state.
+func (t *Tx) getPart(row []byte, at, n int) (part []byte, length int) {
+	if rows, ok := t.rows.(storage.Partial); ok && t.w == nil {
+		if part, length, done := rows.GetPart(row, at, n); done {
+			return part, length
+		}
+	}
+	value, _ := t.rows.Get(row)
+	return value, len(value)
 }
 
 // whole gives the bytes of a string.
 func (t *Tx) whole(o *object) []byte {
-	if !o.apart {
-		return o.body
+	if o.apart {
+		return t.part(o, 0, o.count)
 	}
-	return t.part(o, 0, o.count)
+	if o.unread > 0 {
+		o.takeIn(t.getPart(o.row, 0, storage.MaxValue))
+	}
+	return o.body
 }
 
 // part gives n bytes of a string from an offset; there are so many.
 func (t *Tx) part(o *object, at, n int64) []byte {
+	if o.unread > 0 {
+		part, length := t.getPart(o.row, len(o.stored)-len(o.body)+int(at), int(n))
+		if len(part) < length {
+			return part
+		}
+		o.takeIn(part, length)
+	}
 	if !o.apart {
 		return o.body[at : at+n : at+n]
 	}

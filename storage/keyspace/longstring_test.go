@@ -100,10 +100,6 @@ func TestStringsThatAreChangedInPart(t *testing.T) {
 				tx := s.Read()
 				for _, key := range []string{"a", "b"} {
 					v, there := want[key]
-					got, ok, err := tx.Get([]byte(key))
-					if err != nil || ok != there || !bytes.Equal(got, v) {
-						t.Fatalf("%s is there %v with %d bytes, want %v with %d, %v", key, ok, len(got), there, len(v), err)
-					}
 					if n, ok, _ := tx.StrLen([]byte(key)); ok != there || n != int64(len(v)) {
 						t.Fatalf("%s has the length %d, want %d", key, n, len(v))
 					}
@@ -111,6 +107,10 @@ func TestStringsThatAreChangedInPart(t *testing.T) {
 					part := v[min(at, int64(len(v))):min(at+n, int64(len(v)))]
 					if got, err := tx.GetRange([]byte(key), at, n); err != nil || !bytes.Equal(got, part) {
 						t.Fatalf("%d bytes from %d on of %s are %d, want %d, %v", n, at, key, len(got), len(part), err)
+					}
+					got, ok, err := tx.Get([]byte(key))
+					if err != nil || ok != there || !bytes.Equal(got, v) {
+						t.Fatalf("%s is there %v with %d bytes, want %v with %d, %v", key, ok, len(got), there, len(v), err)
 					}
 				}
 			},

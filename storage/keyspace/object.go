@@ -21,7 +21,8 @@ type object struct {
 	rev    uint64 // log index of the last change
 	count  int64  // fields, members or entries; bytes of a string that is cut up
 
-	body []byte // a string, or the elements of a small object
+	body   []byte // a string, or the elements of a small object
+	unread int    // readers: bytes of a long string that follow stored and body
 
 	apart    bool         // the elements are in rows of their own
 	id       uint64       // what those rows are named after
@@ -174,6 +175,17 @@ func (o *object) encode() (key, value []byte) {
 func cutRow(b []byte, n int) (key, value []byte) { return b[:n:n], b[n:] }
 
 var errShortMeta = errors.New("meta row is too short")
+
+// takeIn decodes the first bytes of a meta row that has so many. nil: there is none.
+func (o *object) takeIn(first []byte, length int) {
+	if first == nil {
+		return
+	}
+	if err := o.decode(first); err != nil {
+		panic("keyspace: " + err.Error()) // the table is damaged: nothing may be built on it
+	}
+	o.unread = length - len(first)
+}
 
 // decode takes in the value of the meta row, which it keeps.
 func (o *object) decode(value []byte) error {

@@ -281,11 +281,7 @@ func (t *Tx) loadIn(slot int, key []byte) *object {
 		o = &object{row: bytes.Clone(t.buf)}
 	}
 	o.slot, o.head = slot, head
-	if value, ok := t.rows.Get(o.row); ok {
-		if err := o.decode(value); err != nil {
-			panic("keyspace: " + err.Error()) // the table is damaged: nothing may be built on it
-		}
-	}
+	o.takeIn(t.getPart(o.row, 0, stringHead))
 	if t.w == nil {
 		t.last = o
 		return o

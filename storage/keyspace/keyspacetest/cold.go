@@ -49,6 +49,12 @@ func (c *ColdRows) Get(key []byte) ([]byte, bool) {
 	return c.Rows.Get(key)
 }
 
+// GetPart does likewise.
+func (c *ColdRows) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
+	c.Load([][]byte{key})
+	return c.Rows.GetPart(key, at, n)
+}
+
 // Ascend waits for the first leaf; a table reads the others ahead.
 func (c *ColdRows) Ascend(from, to []byte, fn func(key, value []byte) bool) {
 	c.Load([][]byte{from})

@@ -30,6 +30,17 @@ var _ storage.Writer = (*Rows)(nil)
 // Get gives the value of a row.
 func (r *Rows) Get(key []byte) ([]byte, bool) { return r.tree.Get(string(key)) }
 
+// GetPart gives as little as storage.Partial allows.
+func (r *Rows) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
+	value, _ := r.Get(key)
+	if length = len(value); length <= 4<<10 {
+		return value, length, true
+	}
+	from := min(at, length)
+	to := from + min(n, length-from)
+	return value[from:to:to], length, true
+}
+
 // Set sets a row.
 func (r *Rows) Set(key, value []byte) {
 	checkKey(key)

@@ -9,6 +9,26 @@ import (
 // long leave it to others: readers in a hurry to who reads a Snapshot, and writers,
 // who cannot be sent away, to a goroutine of the table's that is ahead of them.
 
+// disorderIn gives the first shelf with rows of a range on which much is in no order; -1: there is none.
+func (o *overlay) disorderIn(from, to []byte) int {
+	low, high := shelvesOf(from, to)
+	for i := low; i <= high; i++ {
+		if s := o.shelves[i]; s != nil && !s.ready() {
+			return i
+		}
+	}
+	return -1
+}
+
+// askOrder says whether a range of the active overlay, or of a copy of it, is in order. If not, the next Walk sees to that.
+func (db *DB) askOrder(o *overlay, from, to []byte) (has bool) {
+	i := o.disorderIn(from, to)
+	if i >= 0 {
+		db.disordered.Store(int32(i) + 1)
+	}
+	return i < 0
+}
+
 // tidy brings the shelf in order that a reader has found to be in none. Who finds it so
 // meanwhile waits for that: each of a crowd would sort a copy of his own otherwise.
 func (db *DB) tidy() {

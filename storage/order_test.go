@@ -80,6 +80,21 @@ func TestWhoIsInAHurryIsToldOfDisorder(t *testing.T) {
 	read(db.View)
 }
 
+// A long read may come to rows that nobody in a hurry has tried to read, and writes give each its own copy.
+func TestLongReadersDoNotSortTheSameForEver(t *testing.T) {
+	db := tempDB(t, Options{})
+	setAll(db, 1)
+	for i := range uint64(2) {
+		if err := db.Walk(func(r Reader, _ State) error { return wholeAndInOrder(r) }); err != nil {
+			t.Fatal(err)
+		}
+		set(db, 2+i, "other", "row")
+	}
+	if _, _, n, _ := db.unordered('k'); n > 0 {
+		t.Errorf("%d changes are left for the third", n)
+	}
+}
+
 // Rows are brought into order beside writers, and readers of all kinds see whole
 // batches all the time. Run it with -race.
 func TestOrderIsMadeBesideWriters(t *testing.T) {

@@ -217,17 +217,8 @@ func (l *live) DescendSoon(from, to []byte, fn func(key, value []byte) bool) (do
 // ready says whether the rows of a range are in order. If not, the next Walk sees to
 // that first.
 func (l *live) ready(from, to []byte) bool {
-	low, high := shelvesOf(from, to)
-	for i := low; i <= high; i++ {
-		if s := l.active.shelves[i]; s != nil && !s.ready() {
-			l.disordered.Store(int32(i) + 1)
-			return false
-		}
-		if l.frozen != nil && l.frozen.shelves[i] != nil && !l.frozen.shelves[i].ready() {
-			return false // who writes it brings it into order
-		}
-	}
-	return true
+	// The frozen overlay is brought into order by who writes it.
+	return (*DB)(l).askOrder(l.active, from, to) && (l.frozen == nil || l.frozen.disorderIn(from, to) < 0)
 }
 
 // aboveFile looks for a row in the overlays and among the recent ones; a nil value is a
@@ -461,6 +452,7 @@ func (s *Snapshot) Room(slot int) Room { return s.state.Rooms[slot] }
 // Ascend implements Reader.
 func (s *Snapshot) Ascend(from, to []byte, fn func(key, value []byte) bool) {
 	if s.goesOn(searchRows) {
+		s.askOrder(from, to)
 		s.view.ascend(from, to, walk{patience: s.patience()}, s.whileAlive(fn))
 	}
 }
@@ -468,7 +460,16 @@ func (s *Snapshot) Ascend(from, to []byte, fn func(key, value []byte) bool) {
 // Descend implements Reader.
 func (s *Snapshot) Descend(from, to []byte, fn func(key, value []byte) bool) {
 	if s.goesOn(searchRows) {
+		s.askOrder(from, to)
 		s.view.descend(from, to, walk{patience: s.patience()}, s.whileAlive(fn))
+	}
+}
+
+// askOrder is told of a range that is about to be walked. What a Walk has to sort for that is sorted in his copy
+// alone, and would be in that of each who comes after him.
+func (s *Snapshot) askOrder(from, to []byte) {
+	if s.turn.of != nil {
+		s.db.askOrder(s.active, from, to)
 	}
 }
 

@@ -131,6 +131,11 @@ func (b *budget) open(o *object) {
 	b.work(searchWork + rows)
 }
 
+// found counts the search for a row, whose value has so many bytes.
+func (b *budget) found(key []byte, length int) {
+	b.work(searchWork + int64(len(key)+length)/givenBytes)
+}
+
 // walk gives fn, with each row counted.
 func (b *budget) walk(fn func(key, value []byte) bool) func(key, value []byte) bool {
 	if !b.on {
@@ -147,7 +152,7 @@ func (b *budget) walk(fn func(key, value []byte) bool) func(key, value []byte) b
 
 func (t *Tx) getRow(key []byte) (value []byte, ok bool) {
 	value, ok = t.rows.Get(key)
-	t.budget.work(searchWork + int64(len(key)+len(value))/givenBytes)
+	t.budget.found(key, len(value))
 	return value, ok
 }
 

@@ -54,6 +54,7 @@ func TestReadsWithinALimit(t *testing.T) {
 		{"too many", 99, walk(100), false},
 		{"too much", 50, func() { _, _, _ = tx.Get([]byte("large")) }, false},
 		{"a part of much", 50, func() { _, _ = tx.GetRange([]byte("large"), 70<<10, 10<<10) }, true},
+		{"the type of much", 50, func() { tx.TypeInPassing([]byte("large")) }, true},
 		{"too large a part", 50, func() { _, _ = tx.GetRange([]byte("large"), 1, 60<<10) }, false},
 		{"a search that never ends", 1000, func() {
 			for {

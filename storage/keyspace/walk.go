@@ -114,6 +114,22 @@ func (t *Tx) KeyCount() (keys, expires int64) {
 // EachKey walks the keys of the database that begin with a prefix (nil: all), in order
 // of their bytes, until fn returns false. It passes no others.
 func (t *Tx) EachKey(prefix []byte, fn func(key []byte, typ Type) bool) {
+	t.eachObject(prefix, func(o *object) bool { return fn(o.key(), o.typ) })
+}
+
+// KeyCountOf is KeyCount for the keys that begin with a prefix, all of which it passes.
+func (t *Tx) KeyCountOf(prefix []byte) (keys, expires int64) {
+	t.eachObject(prefix, func(o *object) bool {
+		if keys++; o.expire != 0 {
+			expires++
+		}
+		return true
+	})
+	return keys, expires
+}
+
+// eachObject is EachKey; fn must not keep the object.
+func (t *Tx) eachObject(prefix []byte, fn func(*object) bool) {
 	from, to := prefix, storage.EndOf(prefix)
 	if t.db != 0 {
 		t.eachIn(int(t.db), from, to, fn)
@@ -143,20 +159,18 @@ func (t *Tx) EachKey(prefix []byte, fn func(key []byte, typ Type) bool) {
 
 // eachIn walks the keys of a slot with from <= key < to; a nil to has no end.
 // It says whether fn wants more.
-func (t *Tx) eachIn(slot int, from, to []byte, fn func(key []byte, typ Type) bool) (more bool) {
+func (t *Tx) eachIn(slot int, from, to []byte, fn func(*object) bool) (more bool) {
 	prefix := t.roomPrefix(nil, rowMeta, slot)
 	end := storage.EndOf(prefix)
 	if to != nil {
 		end = append(prefix[:len(prefix):len(prefix)], to...)
 	}
 	more = true
+	var o object
 	t.ascendRows(append(prefix[:len(prefix):len(prefix)], from...), end, func(k, v []byte) bool {
-		o := object{row: k, head: len(prefix), slot: slot}
-		if err := o.decode(v); err != nil {
-			panic("keyspace: " + err.Error())
-		}
-		if !t.expired(&o) {
-			more = fn(o.key(), o.typ)
+		o = object{row: k, head: len(prefix), slot: slot}
+		if o.takeIn(v, len(v)); !t.expired(&o) {
+			more = fn(&o)
 		}
 		return more
 	})
@@ -227,11 +241,9 @@ func (t *Tx) peek(slot int, key []byte) object {
 	t.buf = t.roomPrefix(t.buf[:0], rowMeta, slot)
 	o := object{head: len(t.buf), slot: slot}
 	t.buf = append(t.buf, key...)
-	if v, ok := t.getRow(t.buf); ok {
-		if err := o.decode(v); err != nil {
-			panic("keyspace: " + err.Error())
-		}
-	}
+	first, length := t.getPart(t.buf, 0, stringHead)
+	t.budget.found(t.buf, length)
+	o.takeIn(first, length)
 	return o
 }
 

@@ -76,13 +76,8 @@ func Count(tx *keyspace.Tx) (keys, expires int64) {
 	keys, expires = tx.KeyCount()
 	if tx.DB() == 0 {
 		for _, p := range unlistedPrefixes {
-			tx.EachKey([]byte(p), func(key []byte, _ keyspace.Type) bool {
-				keys--
-				if _, ok := tx.ExpireAt(key); ok {
-					expires--
-				}
-				return true
-			})
+			unlisted, timed := tx.KeyCountOf([]byte(p))
+			keys, expires = keys-unlisted, expires-timed
 		}
 	}
 	return keys, expires

@@ -141,7 +141,7 @@ func (s *Server) loadACL(self *session) {
 	a.texts = texts
 	a.users.Store(&users)
 	a.unread.Store(nil)
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		c.followUser(users, c == self)
 	}
 }

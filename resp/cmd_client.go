@@ -275,7 +275,7 @@ func (s *session) killFilter(args [][]byte) (func(*session) bool, error) {
 
 // killMatching ends connections; the caller's own only after its reply.
 func (s *session) killMatching(match func(*session) bool) (killed int) {
-	for _, c := range s.server.clients() {
+	for _, c := range s.server.connected() {
 		if !match(c) || c != s && c.expelled.Swap(true) { // the latter: it is on its way out
 			continue
 		}

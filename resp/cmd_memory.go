@@ -36,19 +36,19 @@ func memoryCommands() []local {
 // Go's heap holds, what clients use, what the keys of each database cost.
 func memoryStats(s *session, _ [][]byte) (command.Reply, error) {
 	b, n := command.BulkString, func(v int64) command.Reply { return command.Int(v) }
-	m := s.server.memoryFigures()
+	m := s.server.memoryFigures(s.server.takeCensus())
 	out := []command.Reply{
 		b("peak.allocated"), n(m.peak), b("total.allocated"), n(m.heap),
 		b("startup.allocated"), n(m.atStart), b("replication.backlog"), n(0),
 		b("clients.slaves"), n(0), b("clients.normal"), n(m.clients), b("cluster.links"), n(0), b("aof.buffer"), n(0),
 		b("lua.caches"), n(0), b("functions.caches"), n(0),
 	}
-	all, err := s.countKeys()
-	if err != nil {
-		return command.Reply{}, err
+	counts := s.keyCounts()
+	if counts.err != nil {
+		return command.Reply{}, counts.err
 	}
 	keys := int64(0)
-	for _, c := range all {
+	for _, c := range counts.all {
 		keys += c.keys
 		out = append(out, b("db."+strconv.Itoa(int(c.db))), command.Map(
 			b("overhead.hashtable.main"), n(c.keys*rowOverhead), b("overhead.hashtable.expires"), n(c.expires*rowOverhead),

@@ -71,7 +71,7 @@ func (s *Server) endIdle() {
 	if limit <= 0 {
 		return
 	}
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		if c.busy() {
 			c.busyAt.Store(int64(s.stopwatch()))
 		}
@@ -92,7 +92,7 @@ func (s *session) busy() bool {
 // endSlow ends connections that have let more than the soft limit wait for
 // longer than is granted.
 func (s *Server) endSlow(now time.Time) {
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		limit := s.live.limit(c.class())
 		if limit.soft == 0 || int64(c.guard.out.waiting()) <= limit.soft {
 			c.slowSince.Store(0)
@@ -111,7 +111,7 @@ func (s *Server) endSlow(now time.Time) {
 // shrink takes the room for long pipelines away from clients who have sent nothing
 // for a while: thousands who rest would keep it.
 func (s *Server) shrink() {
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		if c.guard.room.Load() > minReadBuffer && c.idle() > housePeriod && c.guard.socket != nil && c.guard.socket.Resting() {
 			c.guard.socket.Wake() // who finds nothing to read then
 		}
@@ -127,7 +127,7 @@ func (s *Server) evict() {
 	}
 	total := int64(0)
 	used := map[*session]int64{}
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		n := c.memory()
 		total += n
 		if !c.noEvict.Load() {

@@ -63,6 +63,7 @@ type infoFields struct {
 	// status asks for the state of the group, once, since that may take the
 	// time of a call to other nodes; false: nobody knows it.
 	status func() (Status, bool)
+	census func() census // once too
 }
 
 func (f *infoFields) add(name string, value any) { fmt.Fprintf(&f.b, "%s:%v\r\n", name, value) }
@@ -88,7 +89,7 @@ func (s *session) info(args [][]byte) (command.Reply, error) {
 	}
 	everything := wanted["all"] || wanted["everything"]
 	usual := len(wanted) == 0 || wanted["default"] || everything
-	f := infoFields{status: sync.OnceValues(s.server.status)}
+	f := infoFields{status: sync.OnceValues(s.server.status), census: sync.OnceValue(s.server.takeCensus)}
 	for _, sec := range infoSections() {
 		if !wanted[sec.name] && (!usual || sec.extra && !everything) {
 			continue
@@ -140,17 +141,17 @@ func infoClients(s *session, f *infoFields) error {
 	f.add("connected_clients", st.Clients.Load())
 	f.add("cluster_connections", 0)
 	f.add("maxclients", s.server.live.maxClients.Load())
-	f.add("client_recent_max_input_buffer", s.server.largest(func(c *session) int64 { return c.guard.held.Load() }))
-	f.add("client_recent_max_output_buffer", s.server.largest(func(c *session) int64 { return int64(c.guard.out.waiting()) }))
+	f.add("client_recent_max_input_buffer", f.census().mostInput)
+	f.add("client_recent_max_output_buffer", f.census().mostOutput)
 	f.add("blocked_clients", st.Blocked.Load())
 	tracking, _, _, _ := s.server.tracking.figures()
 	f.add("tracking_clients", tracking)
-	f.add("pubsub_clients", s.server.count(func(c *session) bool { return c.subscriptions() > 0 }))
+	f.add("pubsub_clients", f.census().subscribers)
 	return nil
 }
 
 func infoMemory(s *session, f *infoFields) error {
-	m, rss := s.server.memoryFigures(), int64(memory.Resident())
+	m, rss := s.server.memoryFigures(f.census()), int64(memory.Resident())
 	ratio := func(name string, of, to int64) {
 		f.add(name+"_ratio", fmt.Sprintf("%.2f", float64(of)/float64(max(to, 1))))
 		f.add(name+"_bytes", of-to)
@@ -177,8 +178,8 @@ func infoMemory(s *session, f *infoFields) error {
 	ratio("allocator_rss", m.fromSystem, m.inUse)
 	ratio("rss_overhead", rss, m.fromSystem)
 	ratio("mem_fragmentation", m.fromSystem, m.heap)
-	f.add("mem_clients_normal", s.server.clientBytes(classNormal))
-	f.add("mem_clients_pubsub", s.server.clientBytes(classPubsub))
+	f.add("mem_clients_normal", f.census().normalBytes)
+	f.add("mem_clients_pubsub", f.census().pubsubBytes)
 	f.none(0, "mem_not_counted_for_evict mem_replication_backlog mem_total_replication_buffers mem_clients_slaves "+
 		"mem_cluster_links mem_aof_buffer")
 	f.add("mem_allocator", "go")
@@ -306,34 +307,6 @@ func fortyDigits(id string) string {
 	return hex.EncodeToString(sum[:20])
 }
 
-// largest gives the most that a connection has of something.
-func (s *Server) largest(of func(*session) int64) (n int64) {
-	for _, c := range s.clients() {
-		n = max(n, of(c))
-	}
-	return n
-}
-
-// count tells how many connections are in some way.
-func (s *Server) count(so func(*session) bool) (n int) {
-	for _, c := range s.clients() {
-		if so(c) {
-			n++
-		}
-	}
-	return n
-}
-
-// clientBytes estimates what the connections of a class use.
-func (s *Server) clientBytes(class clientClass) (n int64) {
-	for _, c := range s.clients() {
-		if c.class() == class {
-			n += c.memory()
-		}
-	}
-	return n
-}
-
 func infoParlor(s *session, f *infoFields) error {
 	st, ok := f.status()
 	if !ok {
@@ -354,11 +327,11 @@ func infoParlor(s *session, f *infoFields) error {
 
 // infoKeyspace shows this node's state: INFO answers without a leader too.
 func infoKeyspace(s *session, f *infoFields) error {
-	all, err := s.countKeys()
-	for _, c := range all {
+	counts := s.keyCounts()
+	for _, c := range counts.all {
 		f.add(fmt.Sprintf("db%d", c.db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", c.keys, c.expires, c.ttl))
 	}
-	return err
+	return counts.err
 }
 
 // keyCount is how many keys a database has, how many of them expire, and after how many ms, about.
@@ -367,14 +340,25 @@ type keyCount struct {
 	keys, expires, ttl int64
 }
 
-// countKeys gives the databases that have keys. That takes long where many were just
-// written, or have just expired. While a write holds up readers it gives the last count, if there was one.
-func (s *session) countKeys() (all []keyCount, err error) {
+// keyCounts are those of the databases that have keys, or why there are none.
+type keyCounts struct {
+	all []keyCount
+	err error
+}
+
+// keyCounts takes long where many keys were just written, or have just expired. While a write holds up readers
+// it gives the last count, if there was one.
+func (s *session) keyCounts() keyCounts {
 	if s.server.config.HeldUp() != "" {
-		all, _ = s.server.counted.Load().([]keyCount)
-		return all, nil
+		all, _ := s.server.counted.Load().([]keyCount)
+		return keyCounts{all: all}
 	}
-	err = s.server.look(func(tx *keyspace.Tx) error {
+	return s.server.counting.get(s.countKeys)
+}
+
+func (s *session) countKeys() keyCounts {
+	var all []keyCount
+	err := s.server.look(func(tx *keyspace.Tx) error {
 		all = all[:0]
 		for db := range uint8(keyspace.Databases) {
 			tx.Select(db)
@@ -389,10 +373,10 @@ func (s *session) countKeys() (all []keyCount, err error) {
 		return nil
 	})
 	if err != nil {
-		return nil, storeError(err, command.ErrUnconfirmed)
+		return keyCounts{err: storeError(err, command.ErrUnconfirmed)}
 	}
 	s.server.counted.Store(all)
-	return all, nil
+	return keyCounts{all: all}
 }
 
 // status tells the state of the group; false: nobody knows it.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -85,7 +86,7 @@ func TestAMessageAfterASubscriptionIsHeard(t *testing.T) {
 	speaker := dial(t, srv.Addr())
 	speaker.want("+PONG", "PING")
 	waitFor(t, "all to rest", func() bool {
-		return srv.count(func(s *session) bool { return !s.guard.socket.Resting() }) == 0
+		return !slices.ContainsFunc(srv.connected(), func(s *session) bool { return !s.guard.socket.Resting() })
 	})
 	const messages = 300
 	missed := 0

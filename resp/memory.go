@@ -31,12 +31,9 @@ type memoryFigures struct {
 	data    int64 // what is in use for neither of these two
 }
 
-func (s *Server) memoryFigures() memoryFigures {
-	m := memoryFigures{processMemory: readMemory()}
+func (s *Server) memoryFigures(c census) memoryFigures {
+	m := memoryFigures{processMemory: readMemory(), clients: c.normalBytes + c.pubsubBytes}
 	m.peak, m.atStart = s.memory.peak(m.heap), min(s.memory.atStart, m.heap)
-	for _, c := range s.clients() {
-		m.clients += c.memory()
-	}
 	m.data = max(m.heap-m.overhead(), 0)
 	return m
 }

@@ -172,7 +172,7 @@ func (s *Server) keepAlive() parameter {
 		apply, err := store(value)
 		return func() {
 			apply()
-			for _, c := range s.clients() {
+			for _, c := range s.connected() {
 				s.live.keep(c.guard.Conn)
 			}
 		}, err

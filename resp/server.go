@@ -1,15 +1,17 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"runtime"
 	"runtime/debug"
-	"sort"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +42,8 @@ type Server struct {
 	crowd      crowdScale
 	rates      rates
 	memory     memoryPeak
+	census     shared[census]
+	counting   shared[keyCounts]
 	counted    atomic.Value // the last []keyCount
 	paused     pause
 	hub        *hub
@@ -206,7 +210,7 @@ func (s *Server) Close(ctx context.Context) error {
 	if errors.Is(err, net.ErrClosed) {
 		err = nil
 	}
-	for _, c := range s.clients() {
+	for _, c := range s.connected() {
 		if c.idle() > lingerTime && !c.serving.Load() && !c.guard.out.busy() {
 			c.guard.kill() // the client has read its last reply long ago
 		} else {
@@ -217,7 +221,7 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-s.drained:
 	case <-ctx.Done():
 		s.cancel()
-		for _, c := range s.clients() {
+		for _, c := range s.connected() {
 			c.guard.kill()
 			c.giveUp()
 		}
@@ -343,15 +347,17 @@ func (s *Server) forget(c *session) {
 	s.mu.Unlock()
 }
 
-// clients gives the sessions in the order in which they connected.
-func (s *Server) clients() []*session {
+// connected gives the sessions in no order.
+func (s *Server) connected() []*session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*session, 0, len(s.sessions))
-	for _, c := range s.sessions {
-		all = append(all, c)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id })
+	return slices.AppendSeq(make([]*session, 0, len(s.sessions)), maps.Values(s.sessions))
+}
+
+// clients gives them in the order in which they connected.
+func (s *Server) clients() []*session {
+	all := s.connected()
+	slices.SortFunc(all, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
 	return all
 }
 

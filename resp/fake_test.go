@@ -317,6 +317,40 @@ func (f *fakeStore) OnMissed(_ string, fn func()) (cancel func()) {
 	return func() {}
 }
 
+// heldStore lets a test say what comes to a loop at once, and when the disk is done.
+type heldStore struct {
+	*fakeStore
+	entered, leave chan struct{} // of a Submit of LPUSH, which holds its caller
+	disk           sync.RWMutex  // locked: nothing is written
+
+	seen   sync.Mutex
+	sizes  []int // requests of each Submit since that
+	refuse bool  // of several requests
+}
+
+func (h *heldStore) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) func() {
+	holds := string(reqs[0].Commands[0][0]) == "LPUSH"
+	if holds {
+		h.entered <- struct{}{}
+		<-h.leave
+	}
+	h.seen.Lock()
+	defer h.seen.Unlock()
+	if h.sizes = append(h.sizes, len(reqs)); holds {
+		h.sizes = nil
+	}
+	if h.refuse && len(reqs) > 1 {
+		return nil
+	}
+	return h.fakeStore.Submit(reqs, limit, done, after)
+}
+
+func (h *heldStore) submitted() []int {
+	h.seen.Lock()
+	defer h.seen.Unlock()
+	return slices.Clone(h.sizes)
+}
+
 // startServer serves a fake store on a free port until the test ends.
 func startServer(t testing.TB, config Config, store Store) *Server {
 	t.Helper()

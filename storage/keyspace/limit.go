@@ -35,7 +35,7 @@ func (l *limited) Get(key []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
-// GetPart implements storage.Partial. It is not done only if what it reads from is none.
+// GetPart implements storage.Partial. It is not done only where the Reader has no such method.
 func (l *limited) GetPart(key []byte, at, n int) (part []byte, length int, done bool) {
 	rows, ok := l.Reader.(storage.Partial)
 	if !ok {

@@ -118,6 +118,9 @@ func browseBeside(ctx context.Context, t *testing.T, m *member) {
 		page := map[string]string{"site": "demo", "url": "http://" + m.http + "/demo/" + strconv.Itoa(rand.Int())}
 		return visitor.once(t.Context(), m.http, "POST", "/v1/visitor/page", page, &visit) == nil
 	})
+	if visit.Token == "" {
+		t.Error("the visitor was never let in: the times are those of refusals")
+	}
 }
 
 func timeBeside(ctx context.Context, t *testing.T, write func() (done bool)) {

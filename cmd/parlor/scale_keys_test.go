@@ -29,7 +29,7 @@ func TestLargeFigures(t *testing.T) {
 	if keys <= few {
 		t.Fatalf("PARLOR_LARGE_KEYS must be more than %d", few)
 	}
-	g := startGroup(t, 1, nil)
+	g := startGroup(t, 1, demoSite())
 	m := g.members[0]
 	memory := watchMemory(t, m)
 

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -299,7 +298,7 @@ func witness(t *testing.T, do func()) (stop func() []sample) {
 // syncBlock gives a function that overwrites a block on the nodes' disk, and waits for it.
 func syncBlock(t *testing.T) func() {
 	t.Helper()
-	f, err := os.OpenFile(filepath.Join(t.TempDir(), "witness"), os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC, 0o600)
+	f, err := os.OpenFile(filepath.Join(t.TempDir(), "witness"), os.O_CREATE|os.O_WRONLY|dataSync, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}

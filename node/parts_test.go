@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/node/pki"
+	"github.com/parlorchat/parlor/storage/keyspace"
 	"pgregory.net/rapid"
 )
 
@@ -118,7 +119,7 @@ func TestALaggingWatcherIsToldAnythingMayHaveChanged(t *testing.T) {
 	ws.watch(func(touched []string) { calls <- touched; <-busy })
 	ws.tell([]string{"first"})
 	<-calls
-	for i := range watchBacklog + 1 {
+	for i := range 2*watchBacklog + 1 {
 		ws.tell([]string{string(rune(i + 1000))})
 	}
 	close(busy)
@@ -126,6 +127,29 @@ func TestALaggingWatcherIsToldAnythingMayHaveChanged(t *testing.T) {
 		t.Errorf("heard %d keys, want nil", len(got))
 	}
 	ws.close()
+}
+
+func TestAWatcherWhoLagsBehindFewKeysIsToldWhich(t *testing.T) {
+	var w watcher
+	w.add([]string{"once"})
+	for range 3 * watchBacklog {
+		w.add([]string{"a", "b"})
+	}
+	if got := keyspace.Distinct(w.touched); w.anything || !slices.Equal(got, []string{"once", "a", "b"}) || len(w.touched) > 2*watchBacklog {
+		t.Errorf("a list of %d with %q waits; anything: %v", len(w.touched), got, w.anything)
+	}
+}
+
+func TestWatchersDoNotChangeTheListThatTheyShare(t *testing.T) {
+	for _, n := range []int{1, 3 * watchBacklog} {
+		all := slices.Repeat([]string{"a"}, n+1)
+		var w watcher
+		w.add(all[:n])
+		w.add([]string{"b"})
+		if got := slices.Compact(all); len(got) != 1 {
+			t.Errorf("a list of %d now has %q", n, got)
+		}
+	}
 }
 
 func TestWaitingForAnIndex(t *testing.T) {

@@ -154,5 +154,6 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 // Watch has fn called after changes, in their order, with the keys to which
 // entries were added; nil: anything may have changed. Readers see the changes
 // by then. Calls come one at a time, on a goroutine of this watcher; while fn
-// is busy, changes gather into one call. cancel does not wait for fn.
+// is busy, changes gather into one call. A key may stand more than once, and
+// fn must not change the list. cancel does not wait for fn.
 func (n *Node) Watch(fn func(touched []string)) (cancel func()) { return n.watchers.watch(fn) }

@@ -1,6 +1,11 @@
 package node
 
-import "sync"
+import (
+	"slices"
+	"sync"
+
+	"github.com/parlorchat/parlor/storage/keyspace"
+)
 
 // watchers tell those who wait for changes which keys got entries. The apply
 // goroutine only adds to lists; each watcher has a goroutine of its own, and
@@ -12,8 +17,8 @@ type watchers struct {
 	wg     sync.WaitGroup
 }
 
-// A watcher that is behind by more keys than this is told that anything may
-// have changed.
+// A watcher that is behind by more different keys than this may be told that anything
+// may have changed. They are counted when its list is twice as long.
 const watchBacklog = 10_000
 
 type watcher struct {
@@ -23,8 +28,7 @@ type watcher struct {
 
 	mu       sync.Mutex
 	touched  []string
-	known    map[string]struct{} // the keys in touched
-	anything bool                // more than touched can tell
+	anything bool // more than touched can tell
 }
 
 func newWatchers() *watchers { return &watchers{all: map[*watcher]struct{}{}} }
@@ -32,7 +36,7 @@ func newWatchers() *watchers { return &watchers{all: map[*watcher]struct{}{}} }
 // watch registers fn until the returned function is called, which does not
 // wait for a call of fn that is under way.
 func (ws *watchers) watch(fn func(touched []string)) (cancel func()) {
-	w := &watcher{fn: fn, wake: make(chan struct{}, 1), stop: make(chan struct{}), known: map[string]struct{}{}}
+	w := &watcher{fn: fn, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.closed {
@@ -69,7 +73,7 @@ func (ws *watchers) close() {
 }
 
 // tell adds what a batch touched; nil: anything may have changed. It is called
-// on the apply goroutine and never blocks for long.
+// on the apply goroutine and never blocks for long. It keeps the list.
 func (ws *watchers) tell(touched []string) {
 	if touched != nil && len(touched) == 0 {
 		return
@@ -83,16 +87,17 @@ func (ws *watchers) tell(touched []string) {
 
 func (w *watcher) add(touched []string) {
 	w.mu.Lock()
-	if touched == nil || len(w.touched)+len(touched) > watchBacklog {
+	switch {
+	case touched == nil || w.anything:
 		w.anything, w.touched = true, nil
-		clear(w.known)
+	case w.touched == nil:
+		w.touched = slices.Clip(touched) // the other watchers have it too
+	default:
+		w.touched = append(w.touched, touched...)
 	}
-	if !w.anything {
-		for _, key := range touched {
-			if _, ok := w.known[key]; !ok {
-				w.known[key] = struct{}{}
-				w.touched = append(w.touched, key)
-			}
+	if len(w.touched) > 2*watchBacklog {
+		if w.touched = keyspace.Distinct(w.touched); len(w.touched) > watchBacklog {
+			w.anything, w.touched = true, nil
 		}
 	}
 	w.mu.Unlock()
@@ -112,7 +117,6 @@ func (w *watcher) run() {
 		w.mu.Lock()
 		touched, anything := w.touched, w.anything
 		w.touched, w.anything = nil, false
-		clear(w.known)
 		w.mu.Unlock()
 		if anything {
 			w.fn(nil)

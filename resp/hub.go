@@ -210,7 +210,7 @@ func (h *hub) touched(keys []string) {
 		}
 		return
 	}
-	for _, key := range keys {
+	for _, key := range keyspace.Distinct(keys) { // thousands may wait for one
 		wakeAll(h.byKey[key])
 		h.wakeFirst(key)
 	}

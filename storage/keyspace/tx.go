@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"slices"
 	"unsafe"
 
 	"github.com/parlorchat/parlor/storage"
@@ -237,6 +238,16 @@ func (t *Tx) Touched() []string {
 	out := t.touched
 	t.touched = nil
 	return out
+}
+
+// Distinct gives keys that were touched once each, in their order and in a list of its own.
+func Distinct(touched []string) []string {
+	seen := make(map[string]bool, len(touched))
+	return slices.DeleteFunc(slices.Clone(touched), func(key string) bool {
+		again := seen[key]
+		seen[key] = true
+		return again
+	})
 }
 
 // touchNew touches a key at which a whole value has appeared.

@@ -25,6 +25,9 @@ func BenchmarkApply(b *testing.B) {
 					return command.New("SET", fmt.Sprintf("key:%08d", i*7919%1_000_000), "some value of a usual size, 50 bytes or thereabouts")
 				},
 				"INCR": func(i int) command.Args { return command.New("INCR", fmt.Sprintf("counter:%03d", i%1000)) },
+				"XADD": func(int) command.Args {
+					return command.New("XADD", "stream", "*", "field", "some value of a usual size, 50 bytes or thereabouts")
+				},
 				"HSET": func(i int) command.Args {
 					return command.New("HSET", fmt.Sprintf("visitor:%05d", i*7919%50_000), "page_url", "https://example.com/pricing", "last_seen", "1795410000123")
 				},

@@ -98,14 +98,15 @@ func (j *journal) encode(to io.Writer, written func(n int)) error {
 	head = binary.BigEndian.AppendUint64(head, uint64(total))
 	_, err := w.Write(head)
 	n := 0
+	lens := make([]byte, 12)
 	j.rows.each(func(r row) bool {
-		var lens [12]byte
+		clear(lens)
 		binary.BigEndian.PutUint32(lens[:4], uint32(len(r.key)))
 		if r.value != nil {
 			binary.BigEndian.PutUint64(lens[4:], uint64(len(r.value))+1)
 		}
 		// A bufio.Writer keeps its first error.
-		_, _ = w.Write(lens[:])
+		_, _ = w.Write(lens)
 		_, _ = w.Write(r.key)
 		_, err = w.Write(r.value)
 		n++

@@ -51,10 +51,14 @@ func (id StreamID) Prev() (prev StreamID, ok bool) {
 // String gives "ms-seq".
 func (id StreamID) String() string { return string(id.Text()) }
 
-// Text is String in bytes.
+// Text is String in bytes. It is short enough to be inlined, so who only copies them allocates nothing.
 func (id StreamID) Text() []byte {
-	const usual = len("1795410000000-00")
-	return strconv.AppendUint(append(strconv.AppendUint(make([]byte, 0, usual), id.Ms, 10), '-'), id.Seq, 10)
+	const usual = len("1795410000000-0000000000")
+	return id.appendText(make([]byte, 0, usual))
+}
+
+func (id StreamID) appendText(b []byte) []byte {
+	return strconv.AppendUint(append(strconv.AppendUint(b, id.Ms, 10), '-'), id.Seq, 10)
 }
 
 func appendStreamID(b []byte, id StreamID) []byte {
@@ -74,23 +78,28 @@ var (
 // streamHead is the length of <row type><object><kind> before an entry's id.
 const streamHead = 1 + 8 + 1
 
+// entryKey is the length of the key of an entry's row.
+const entryKey = streamHead + 16
+
 func entryRow(b []byte, object uint64, id StreamID) []byte {
 	return appendStreamID(append(appendID(b, rowStream, object), '0'), id)
 }
 
 // entryRange gives the range of the rows of entries, both ids inclusive.
 func entryRange(object uint64, from, to StreamID) (start, end []byte) {
-	const size = streamHead + 16
-	both := entryRow(entryRow(make([]byte, 0, 2*size+1), object, from), object, to)
-	return cutRow(append(both, 0), size)
+	both := entryRow(entryRow(make([]byte, 0, 2*entryKey+1), object, from), object, to)
+	return cutRow(append(both, 0), entryKey)
 }
 
-func encodeFields(fields [][]byte) []byte {
-	size := 0
+// fieldsSize is how many bytes appendFields appends.
+func fieldsSize(fields [][]byte) (size int) {
 	for _, f := range fields {
 		size += itemSize(f)
 	}
-	b := make([]byte, 0, size)
+	return size
+}
+
+func appendFields(b []byte, fields [][]byte) []byte {
 	for _, f := range fields {
 		b = appendItem(b, f)
 	}
@@ -120,15 +129,16 @@ func (t *Tx) XAdd(key []byte, id StreamID, fields [][]byte) error {
 	if !o.last.Less(id) {
 		return ErrStreamIDSmall
 	}
-	value := encodeFields(fields)
-	if len(value) > MaxValue {
+	size := fieldsSize(fields)
+	if size > MaxValue {
 		return ErrValueTooLarge
 	}
 	if err := t.makeStream(o); err != nil {
 		return err
 	}
-	t.buf = entryRow(t.buf[:0], o.id, id)
-	t.putRow(o, t.buf, nil, false, value)
+	row, value := cutRow(appendFields(entryRow(make([]byte, 0, entryKey+size), o.id, id), fields), entryKey)
+	o.sumUp(row, nil, false, value)
+	t.setRow(row, value, false)
 	if o.count == 0 {
 		o.first = id
 	}

@@ -76,17 +76,17 @@ func main() {
 		end(compareLasting(*binary, only, time.Duration(*seconds)*time.Second))
 	}
 	if *secure {
-		end(compareOverTLS(*binary, *rounds, *requests))
+		end(compareOverTLS(*binary, only, *rounds, *requests))
 	}
 	if *single {
-		compare := func() error { return compareSingle(smallLoads(), *rounds, *requests) }
+		compare := func() error { return compareSingle(smallLoads(), only, *rounds, *requests) }
 		switch {
 		case *large:
-			compare = func() error { return compareSingle(largeLoads(), *rounds, *requests) }
+			compare = func() error { return compareSingle(largeLoads(), only, *rounds, *requests) }
 		case *elements:
-			compare = func() error { return compareSingle(elementLoads(), *rounds, *requests) }
+			compare = func() error { return compareSingle(elementLoads(), only, *rounds, *requests) }
 		case *bulk:
-			compare = func() error { return compareSingle(bulkLoads(), *rounds, *requests) }
+			compare = func() error { return compareSingle(bulkLoads(), only, *rounds, *requests) }
 		case *fanout:
 			compare = func() error { return compareFanouts(*rounds, time.Duration(*seconds)*time.Second) }
 		case *turns:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 )
 
@@ -31,6 +32,7 @@ func smallLoads() []load {
 	commands := []load{
 		{name: "SET", args: []string{"SET", "key:__rand_int__", value}},
 		{name: "HSET", args: []string{"HSET", "hash:__rand_int__", "field", value}},
+		{name: "XADD to one stream", args: []string{"XADD", "stream", "*", "field", value}},
 		{name: "XADD", args: []string{"XADD", "stream:__rand_int__", "*", "field", value}},
 		{name: "GET", args: []string{"GET", "key:__rand_int__"}},
 	}
@@ -173,8 +175,8 @@ func besideRedis(binary string, fn func(data string) error) error {
 	return fn(filepath.Join(dir, "parlor", "node"))
 }
 
-// compareSingle prints a table of both servers.
-func compareSingle(loads []load, rounds, requests int) error {
+// compareSingle prints a table of both servers. only chooses rows by names such as "SET 50x16".
+func compareSingle(loads []load, only *regexp.Regexp, rounds, requests int) error {
 	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range loads {
 		if l.before != nil {
@@ -183,6 +185,9 @@ func compareSingle(loads []load, rounds, requests int) error {
 					return fmt.Errorf("%s: writing what is read: %w", l.name, err)
 				}
 			}
+		}
+		if !only.MatchString(fmt.Sprintf("%s %dx%d", l.name, l.clients, l.pipeline)) {
+			continue
 		}
 		ours, theirs, err := inRounds(rounds, func(port int) (figure, error) { return l.run(port, requests) })
 		if err != nil {

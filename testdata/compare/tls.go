@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -17,7 +18,7 @@ import (
 
 // With -tls, one node stands beside one Redis as with -single, and both speak TLS only.
 
-func compareOverTLS(binary string, rounds, requests int) error {
+func compareOverTLS(binary string, only *regexp.Regexp, rounds, requests int) error {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return err
@@ -36,12 +37,13 @@ func compareOverTLS(binary string, rounds, requests int) error {
 	for i := range loads {
 		loads[i].args = append([]string{"--tls", "--insecure"}, loads[i].args...)
 	}
-	if err := compareSingle(loads, rounds, requests); err != nil {
+	const shared = "SET, a record each"
+	if err := compareSingle(loads, only, rounds, requests); err != nil || !only.MatchString(shared) {
 		return err
 	}
 	ours, theirs, err := inRounds(rounds, func(port int) (figure, error) { return shareConnection(port, requests) })
 	if err == nil {
-		fmt.Printf("| SET, a record each | 1 | %d | %.0f | | | %.0f | | | %s |\n", callers, median(ours).perSecond, median(theirs).perSecond, verdict(ours, theirs))
+		fmt.Printf("| %s | 1 | %d | %.0f | | | %.0f | | | %s |\n", shared, callers, median(ours).perSecond, median(theirs).perSecond, verdict(ours, theirs))
 	}
 	return err
 }

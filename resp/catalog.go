@@ -52,6 +52,8 @@ type entry struct {
 	// laborious commands take as long as their keys are large; worked is how much work they have been of late.
 	laborious bool
 	worked    atomic.Int64
+	// handles: it is laborious where its key has long values (longkeys.go).
+	handles bool
 
 	calls callStats
 }
@@ -117,6 +119,7 @@ func newStoreEntry(spec *command.Spec) *entry {
 		blocks:   blockingForm(spec),
 		pop:      popFormOf(spec.Name),
 		answers:  answerFormOf(spec.Name),
+		handles:  handles(spec.Name),
 	}
 	e.answered.Store(firstOfCommand)
 	if e.laborious = laborious(spec); e.laborious && spec.Is(command.Write) {

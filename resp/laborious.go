@@ -49,6 +49,10 @@ func (r *run) labour(items []item) (commands, work int) {
 	eachLaborious(items, func(it *item) {
 		commands, work = commands+1, min(work+max(r.worked, int(it.entry.worked.Load())), fullTurn)
 	})
+	for i := range items {
+		n, more := r.s.server.longKeys.forecast(&items[i])
+		commands, work = commands+n, min(work+more, fullTurn)
+	}
 	return commands, work
 }
 
@@ -59,6 +63,8 @@ func (r *run) learnLabour(items []item) {
 		before := commands
 		if eachLaborious(items[i:i+1], func(*item) { commands++ }); commands > before {
 			work += items[i].work
+		} else {
+			r.s.server.longKeys.learn(&items[i])
 		}
 	}
 	if commands == 0 {

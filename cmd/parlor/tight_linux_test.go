@@ -119,6 +119,11 @@ func tightLoads() []tightLoad {
 		{name: "unions beside a follower that is away", clients: 50, pipeline: 16, before: elements("ZADD", 2), command: union, follower: away},
 		{name: "unions of 100 000 members", clients: 50, pipeline: 1, before: elements("ZADD", 100), command: union},
 		{name: "searches from a crowd", clients: 200, pipeline: 1, before: elements("RPUSH", 100), command: search},
+		{name: "renewals of a long string", clients: 200, pipeline: 1, before: func(t *testing.T, c *rawClient) {
+			c.send("SET", "long", strings.Repeat(mb, 8))
+			c.send("EXPIRE", "long", "1000")
+			c.flush(t, 2)
+		}, command: func(_, i int) []string { return []string{"EXPIRE", "long", strconv.Itoa(1000 + i)} }},
 		{name: "searches in a pipeline", clients: 1, pipeline: 500, before: elements("RPUSH", 500), command: search},
 		{name: "searches in a transaction", clients: 1, pipeline: 60_003, before: elements("RPUSH", 500), command: anew(60_000, search)},
 		{name: "searches in the same transaction again and again", clients: 1, pipeline: 102, before: elements("RPUSH", 500), command: transaction(100, search)},

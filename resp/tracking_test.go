@@ -416,6 +416,8 @@ func TestReplyComesBeforeInvalidation(t *testing.T) {
 func TestAClientHearsOfItsOwnChangesWithTheAnswer(t *testing.T) {
 	t.Parallel()
 	here := startServer(t, Config{}, startNode(t)).Addr()
+	// The first to track is told that anything may have changed if an entry has just begun, as one of the node's own may.
+	dial(t, here).want("+OK", "CLIENT", "TRACKING", "ON")
 	pipelines := []string{
 		"GET x|SET x 2|PING",
 		"GET x|DEL x|PING",

@@ -40,8 +40,8 @@ func newEffects() *effects { return &effects{all: map[*effectsFollower]struct{}{
 
 // Effects calls fn with what each entry of the log did to keys, in order, on a
 // goroutine of its own, until cancel is called. effects is nil if that is not
-// known: anything may have happened. What is committed after Effects has
-// returned is told. cancel does not wait for a call that is under way.
+// known: anything may have happened. What a read that begins after Effects has
+// returned does not see is told. cancel does not wait for a call that is under way.
 func (n *Node) Effects(fn func(index uint64, effects []command.Effect)) (cancel func()) {
 	f := &effectsFollower{fn: fn, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	e := n.effects

@@ -29,7 +29,7 @@ func (f *FSM) applyLog(l *raft.Log) error {
 		// A change of membership: nothing of it is ours but its index.
 		batch := f.cfg.DB.Begin()
 		f.commit(batch, l)
-		f.tellEffects(f.record.Load())
+		f.tellEffects()
 		return nil
 	}
 	e, err := openEntry(l.Data)
@@ -111,7 +111,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.tx.Renew(batch, f.state.Clock, l.Index, &f.state.Hash)
 	x.tx = &f.tx
 	x.tx.Heed(&f.question)
-	if x.recording = f.record.Load() && !f.replaying; x.recording {
+	if x.recording = f.followed(); x.recording { // not before Begin: see Record
 		x.tx.Record()
 	}
 	f.call.Tx, f.call.Now, f.call.Index = x.tx, f.state.Clock, l.Index
@@ -146,7 +146,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.step.Store(nil)
 	f.budget.Store(x.purse.memory.budget)
 	f.heavy.Add(x.purse.memory.spent / heavyStep) // who sees it sees the rows, too
-	f.tellEffects(x.recording)
+	f.tellEffects()
 	return nil
 }
 

@@ -49,8 +49,8 @@ func TestEffectsAreTold(t *testing.T) {
 	}
 }
 
-// Who begins to follow while an entry is being carried out cannot be told what
-// it did, but must not miss that it did something.
+// Who begins to follow while an entry is being carried out reads what it has
+// written, and is told no more of it than that it is done.
 func TestEffectsOfAnEntryThatHadBegun(t *testing.T) {
 	a := newMember(t, alice)
 	told := a.follow()
@@ -61,7 +61,7 @@ func TestEffectsOfAnEntryThatHadBegun(t *testing.T) {
 		}}})
 	a.fsm.cfg.Table = table
 	a.apply(entry(1, request(alice, 1, 1, cmd("T.FOLLOW"))))
-	if got := fmt.Sprint(*told); got != "[1 anything]" {
+	if got := fmt.Sprint(*told); got != "[1]" {
 		t.Errorf("told %s", got)
 	}
 }

@@ -33,9 +33,8 @@ type Waiter interface {
 type Observer func(index uint64, touched []string)
 
 // Effects is told what the commands of an entry did to keys, when readers can
-// see it, while Record says so. effects is nil if that is not known: the table
-// was replaced, or the entry began before Record was called. It is called in
-// order and must not block.
+// see it, while Record says so. effects is nil if the table was replaced:
+// anything may have changed. It is called in order and must not block.
 type Effects func(index uint64, effects []command.Effect)
 
 // TooMuch is told of a request, of whichever node, that was undone because by itself it is more than the budget
@@ -191,8 +190,9 @@ func (f *FSM) Heavy() int64 { return f.heavy.Load() }
 // Budget is how many bytes of memory the writes of the last entry were allowed (command.BudgetOf).
 func (f *FSM) Budget() int64 { return f.budget.Load() }
 
-// Record turns on or off that Effects is told. What is committed after Record
-// has returned is told.
+// Record turns on or off that Effects is told. What a read that begins after
+// Record has returned does not see is told. An entry that is under way is told
+// as if it did nothing: no read begins before it is done.
 func (f *FSM) Record(on bool) { f.record.Store(on) }
 
 // Apply implements raft.FSM.
@@ -284,24 +284,24 @@ func (f *FSM) tellReplaced() {
 	if f.cfg.Observer != nil {
 		f.cfg.Observer(f.state.Index, nil)
 	}
-	f.tellEffects(false)
+	if f.followed() {
+		f.cfg.Effects(f.state.Index, nil)
+	}
 }
 
-// tellEffects tells what an entry did, if that was recorded, or that it is not
-// known, if it should have been.
-func (f *FSM) tellEffects(recorded bool) {
-	switch effects := f.effects; {
-	case f.cfg.Effects == nil || f.replaying: // what is carried out again was told
-	case !recorded && f.record.Load():
-		f.cfg.Effects(f.state.Index, nil)
-	case recorded:
-		f.effects = nil
-		if effects == nil {
-			effects = []command.Effect{}
-		}
+// tellEffects tells what an entry did, as far as that was recorded.
+func (f *FSM) tellEffects() {
+	effects := f.effects
+	if f.effects = nil; effects == nil {
+		effects = []command.Effect{}
+	}
+	if f.followed() {
 		f.cfg.Effects(f.state.Index, effects)
 	}
 }
+
+// followed says whether Effects is to be told now. What is carried out again was told before.
+func (f *FSM) followed() bool { return f.cfg.Effects != nil && f.record.Load() && !f.replaying }
 
 // takeOver is load for a table that has come from another member.
 func (f *FSM) takeOver() error {

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,7 +19,6 @@ import (
 type keyEvents struct {
 	server  *Server
 	classes atomic.Uint32 // redis.EventClass; 0: nothing is told
-	since   atomic.Uint64 // index of the log from which on everything is told
 
 	mu       sync.Mutex
 	unfollow func()
@@ -35,16 +33,11 @@ func (k *keyEvents) chosen() redis.EventClass { return redis.EventClass(k.classe
 func (k *keyEvents) choose(classes redis.EventClass) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if classes&(redis.EventKeyspace|redis.EventKeyevent) == 0 || classes&^(redis.EventKeyspace|redis.EventKeyevent) == 0 {
-		k.classes.Store(uint32(classes))
-		k.stopLocked()
-		return
-	}
 	k.classes.Store(uint32(classes))
-	if k.unfollow == nil {
-		k.since.Store(math.MaxUint64)
+	if classes&(redis.EventKeyspace|redis.EventKeyevent) == 0 || classes&^(redis.EventKeyspace|redis.EventKeyevent) == 0 {
+		k.stopLocked()
+	} else if k.unfollow == nil {
 		k.unfollow = k.server.store.Effects(k.happened)
-		k.since.Store(k.server.store.Visible() + 2) // one may be under way, of which nothing is known
 	}
 }
 
@@ -62,8 +55,8 @@ func (k *keyEvents) stopLocked() {
 }
 
 // happened hears what an entry of the log did; nil: nobody knows.
-func (k *keyEvents) happened(index uint64, effects []command.Effect) {
-	if effects == nil && index >= k.since.Load() {
+func (k *keyEvents) happened(_ uint64, effects []command.Effect) {
+	if effects == nil {
 		k.unknown()
 		return
 	}

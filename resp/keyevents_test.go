@@ -280,11 +280,6 @@ func TestWhoHasMissedKeyEventsIsDisconnected(t *testing.T) {
 	store := newFakeStore()
 	srv := startServer(t, Config{}, store)
 	c := dial(t, srv.Addr())
-	unknown := func(index uint64) {
-		for _, tell := range store.follows {
-			tell(index, nil)
-		}
-	}
 	c.want("+OK", "CONFIG", "SET", "notify-keyspace-events", "KEA")
 	listen := func(word, name string) *testClient {
 		l := dial(t, srv.Addr())
@@ -294,10 +289,11 @@ func TestWhoHasMissedKeyEventsIsDisconnected(t *testing.T) {
 	listeners := []*testClient{listen("SUBSCRIBE", "__keyevent@0__:set"), listen("PSUBSCRIBE", "__key*__:*"), listen("PSUBSCRIBE", "*")}
 	others := []*testClient{listen("SUBSCRIBE", "news"), listen("PSUBSCRIBE", "n*"), listen("SSUBSCRIBE", "__keyevent@0__:set")}
 
-	unknown(store.Visible() + 1) // it was under way when the events were turned on
 	c.want("+OK", "SET", "a", "1")
 	c.want("+OK", "SET", "b", "1")
-	unknown(store.Visible() + 1)
+	for _, tell := range store.follows {
+		tell(store.Visible()+1, nil)
+	}
 	for i, events := range []int{2, 4, 4} {
 		for range events {
 			if got := listeners[i].read(); !strings.Contains(got, "@0__:") {

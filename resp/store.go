@@ -54,7 +54,8 @@ type Store interface {
 	Watch(fn func(touched []string)) (cancel func())
 	// Effects calls fn with what each entry of the log did to keys, in order,
 	// on a goroutine of its own. effects is nil if that is not known: anything
-	// may have happened. What is committed after Effects has returned is told.
+	// may have happened. What a read that begins after Effects has returned does
+	// not see is told.
 	Effects(fn func(index uint64, effects []command.Effect)) (cancel func())
 	// Visible is the index of the last entry of the log that View and Walk show
 	// from now on.

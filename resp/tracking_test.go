@@ -11,8 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // A program caches what it has read from one node. Whatever changes it on any
@@ -411,13 +414,66 @@ func TestReplyComesBeforeInvalidation(t *testing.T) {
 	}
 }
 
+// A node is in the middle of a write when its first client begins to cache, or to listen to events of
+// keys. For him that write was before: he reads its value, and the first that he hears of is the next one.
+func TestTheFirstToFollowComesInTheMiddleOfAWrite(t *testing.T) {
+	t.Parallel()
+	for _, story := range []struct{ before, on, told string }{
+		{"PING", "CLIENT TRACKING ON", `>["invalidate" ["x"]]`},
+		{"PING", "CLIENT TRACKING ON BCAST", `>["invalidate" ["x"]]`},
+		{"SUBSCRIBE __keyspace@0__:x", "CONFIG SET notify-keyspace-events KA", `>["message" "__keyspace@0__:x" "del"]`},
+	} {
+		t.Run(story.on, func(t *testing.T) {
+			t.Parallel()
+			n, begun, goOn := startNodeThatPauses(t)
+			srv := startServer(t, Config{}, n)
+			writer, c := dial(t, srv.Addr()), dial(t, srv.Addr())
+			writer.want("+OK", "SET", "x", "old")
+			c.do("HELLO", "3")
+			c.do("READONLY") // no read waits for the log
+			c.do(strings.Fields(story.before)...)
+
+			writer.write(frame("T.PAUSE", "x", "new"))
+			<-begun
+			c.want("+OK", strings.Fields(story.on)...)
+			c.write(frame("GET", "x"))
+			goOn()
+			if got := c.read(); got != `"new"` {
+				t.Errorf("he reads %s", got)
+			}
+			writer.read()
+			writer.want(":1", "DEL", "x")
+			if got := c.read(); got != story.told {
+				t.Errorf("he is told %s, want %s", got, story.told)
+			}
+		})
+	}
+}
+
+// startNodeThatPauses runs a group of one that knows T.PAUSE, a SET that tells when it has begun and waits for goOn.
+func startNodeThatPauses(t *testing.T) (n *node.Node, begun <-chan struct{}, goOn func()) {
+	t.Helper()
+	arrived, released := make(chan struct{}), make(chan struct{})
+	opts := nodeOptions(t)
+	opts.Table = command.NewTable(redis.Commands(), core.Commands(), []command.Spec{{Name: "T.PAUSE", Arity: 3, Flags: command.Write,
+		Run: func(c *command.Call, args [][]byte) (command.Reply, error) {
+			close(arrived)
+			<-released
+			return command.OK, c.Set(args[1], args[2])
+		}}})
+	if _, err := node.Init(t.Context(), opts); err != nil {
+		t.Fatal(err)
+	}
+	n, goOn = openNode(t, opts), sync.OnceFunc(func() { close(released) })
+	t.Cleanup(goOn)
+	return n, arrived, goOn
+}
+
 // A client that changes what it keeps hears of it behind the answer and before
 // the next one, as with Redis.
 func TestAClientHearsOfItsOwnChangesWithTheAnswer(t *testing.T) {
 	t.Parallel()
 	here := startServer(t, Config{}, startNode(t)).Addr()
-	// The first to track is told that anything may have changed if an entry has just begun, as one of the node's own may.
-	dial(t, here).want("+OK", "CLIENT", "TRACKING", "ON")
 	pipelines := []string{
 		"GET x|SET x 2|PING",
 		"GET x|DEL x|PING",

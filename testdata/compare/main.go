@@ -11,7 +11,8 @@
 // in writing large values, with -single -elements in reading from larger keys, with
 // -single -bulk in loading a million keys, with -single -fanout in giving messages to
 // subscribers, with -single -turns in pipelines that read what they have written, and
-// in queues. With -lasting it compares the two under loads that could go on for ever.
+// in queues, with -single -caches beside clients who cache keys or listen to their events.
+// With -lasting it compares the two under loads that could go on for ever.
 //
 // It needs etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
 // data in a temporary folder. With -uhaha (the program of its examples/kvdb) and -rqlite
@@ -67,6 +68,7 @@ func main() {
 	bulk := flag.Bool("bulk", false, "with -single: a million keys that are mostly new")
 	fanout := flag.Bool("fanout", false, "with -single: messages to subscribers, rounds of -seconds")
 	turns := flag.Bool("turns", false, "with -single: pipelines that turn from writing to reading, and workers of a queue, rounds of -seconds")
+	caches := flag.Bool("caches", false, "with -single: beside clients who cache keys or listen to their events, rounds of -seconds")
 	lasting := flag.Bool("lasting", false, "one node beside one Redis instead, under loads that take away what they write, for -seconds each")
 	secure := flag.Bool("tls", false, "one node beside one Redis instead, both over TLS, in rounds of -requests")
 	only := regexp.MustCompile("")
@@ -89,6 +91,8 @@ func main() {
 			compare = func() error { return compareSingle(bulkLoads(), only, *rounds, *requests) }
 		case *fanout:
 			compare = func() error { return compareFanouts(*rounds, time.Duration(*seconds)*time.Second) }
+		case *caches:
+			compare = func() error { return compareFollowed(only, *rounds, time.Duration(*seconds)*time.Second) }
 		case *turns:
 			compare = func() error { return compareTurns(*rounds, time.Duration(*seconds)*time.Second) }
 		}

@@ -19,6 +19,7 @@ type turns struct {
 	commands int    // of a batch, that count
 	lines    int    // that its answer has
 	before   []byte // sent many times first, with one line of answer each
+	first    []byte // what each client says once, with one line of answer; nil: nothing
 }
 
 // elements is how many a queue has before workers take them: more than they can.
@@ -36,7 +37,7 @@ func allTurns() []turns {
 	push := command(append([]string{"RPUSH", "queue"}, make([]string, 1000)...)...)
 	var all []turns
 	for _, n := range []int{1, 50} {
-		all = append(all, turns{"pipelines of `INCR` and `GET`, four times", n, alternating, 8, 12, nil})
+		all = append(all, turns{"pipelines of `INCR` and `GET`, four times", n, alternating, 8, 12, nil, nil})
 	}
 	visitors := func(client int) (b []byte) {
 		for i := range 32 {
@@ -53,10 +54,10 @@ func allTurns() []turns {
 		return b
 	}
 	for _, n := range []int{1, 50} {
-		all = append(all, turns{"pipelines of `HSET` and `HGETALL`, 32 times", n, visitors, 64, 32 * 10, nil})
+		all = append(all, turns{"pipelines of `HSET` and `HGETALL`, 32 times", n, visitors, 64, 32 * 10, nil, nil})
 	}
 	for _, n := range []int{1, 50} {
-		all = append(all, turns{"pipelines of `ZINCRBY` and `ZREVRANK`, 32 times", n, ranks, 64, 32 * 3, nil})
+		all = append(all, turns{"pipelines of `ZINCRBY` and `ZREVRANK`, 32 times", n, ranks, 64, 32 * 3, nil, nil})
 	}
 	limiter := func(client int) (b []byte) {
 		for i := range 16 {
@@ -66,10 +67,10 @@ func allTurns() []turns {
 		return b
 	}
 	for _, n := range []int{1, 50} {
-		all = append(all, turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter, 16, 16 * 6, nil})
+		all = append(all, turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter, 16, 16 * 6, nil, nil})
 	}
 	for _, n := range []int{1, 16, 64} {
-		all = append(all, turns{"workers that take with `BLPOP`", n, take, 1, 5, push})
+		all = append(all, turns{"workers that take with `BLPOP`", n, take, 1, 5, push, nil})
 	}
 	return all
 }
@@ -102,7 +103,7 @@ func (t turns) run(addr string, duration time.Duration) (perSecond float64, err 
 	began := time.Now()
 	for i := range t.clients {
 		clients.Go(func() {
-			if err := exchangeUntil(addr, t.batch(i), t.lines, func() bool {
+			if err := exchangeUntil(addr, t.first, t.batch(i), t.lines, func() bool {
 				done.Add(int64(t.commands))
 				return time.Since(began) < duration
 			}); err != nil {
@@ -119,17 +120,25 @@ func (t turns) run(addr string, duration time.Duration) (perSecond float64, err 
 
 // exchange sends a batch so many times.
 func exchange(addr string, batch []byte, lines, times int) error {
-	return exchangeUntil(addr, batch, lines, func() bool { times--; return times > 0 })
+	return exchangeUntil(addr, nil, batch, lines, func() bool { times--; return times > 0 })
 }
 
-// exchangeUntil sends a batch again each time that it is answered, as long as more says so.
-func exchangeUntil(addr string, batch []byte, lines int, more func() bool) error {
+// exchangeUntil sends first, if there is one, and then a batch again each time that it is answered, as long as more says so.
+func exchangeUntil(addr string, first, batch []byte, lines int, more func() bool) error {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	answers := bufio.NewReader(conn)
+	if first != nil {
+		if _, err := conn.Write(first); err != nil {
+			return err
+		}
+		if _, err := answers.ReadSlice('\n'); err != nil {
+			return err
+		}
+	}
 	for again := true; again; again = more() {
 		if _, err := conn.Write(batch); err != nil {
 			return err

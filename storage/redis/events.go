@@ -88,20 +88,21 @@ type keyEffect struct {
 
 // keyEffects gives them in the order in which the keys were touched first.
 func keyEffects(changes []keyspace.Change) []keyEffect {
-	var all []keyEffect
+	all := make([]keyEffect, 0, len(changes))
+	type name struct {
+		db  uint8
+		key string
+	}
+	places := make(map[name]int, len(changes)) // in all
 	for i := range changes {
 		c := &changes[i]
 		if c.What == keyspace.Replaced {
 			continue
 		}
-		at := -1
-		for k := range all {
-			if all[k].key == c.Key && all[k].db == c.DB {
-				at = k
-			}
-		}
-		if at < 0 {
+		at, known := places[name{c.DB, c.Key}]
+		if !known {
 			at = len(all)
+			places[name{c.DB, c.Key}] = at
 			all = append(all, keyEffect{db: c.DB, key: c.Key, existed: c.What == keyspace.Changed || c.What == keyspace.Removed || c.What == keyspace.ConsumerMade,
 				before: c.Before, exists: c.What == keyspace.ConsumerMade})
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -16,34 +17,38 @@ type effects struct {
 	wg     sync.WaitGroup
 }
 
-// A follower that is behind by more commands than this is told that anything
-// may have happened instead.
-const effectsBacklog = 10_000
+// effectsBacklog is how many bytes may wait for a follower, besides his largest entry.
+const effectsBacklog = 64 << 20
 
 type effectsFollower struct {
 	fn   func(index uint64, effects []command.Effect)
+	lag  time.Duration
 	wake chan struct{} // capacity 1
 	stop chan struct{}
 
-	mu    sync.Mutex
-	queue []entryEffects
-	size  int // commands in queue
+	mu      sync.Mutex
+	queue   []entryEffects
+	bytes   int // of queue
+	largest int // of an entry, since queue was empty
 }
 
 // entryEffects is what one entry did; nil effects: it is not known.
 type entryEffects struct {
 	index   uint64
 	effects []command.Effect
+	bytes   int
+	at      time.Time
 }
 
 func newEffects() *effects { return &effects{all: map[*effectsFollower]struct{}{}} }
 
 // Effects calls fn with what each entry of the log did to keys, in order, on a
 // goroutine of its own, until cancel is called. effects is nil if that is not
-// known: anything may have happened. What a read that begins after Effects has
-// returned does not see is told. cancel does not wait for a call that is under way.
-func (n *Node) Effects(fn func(index uint64, effects []command.Effect)) (cancel func()) {
-	f := &effectsFollower{fn: fn, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+// known: anything may have happened. So it is once fn is behind by more than lag,
+// or by more than 64 MiB and an entry. What a read that begins after Effects
+// has returned does not see is told. cancel does not wait for a call that is under way.
+func (n *Node) Effects(lag time.Duration, fn func(index uint64, effects []command.Effect)) (cancel func()) {
+	f := &effectsFollower{fn: fn, lag: lag, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	e := n.effects
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -60,7 +65,7 @@ func (n *Node) Effects(fn func(index uint64, effects []command.Effect)) (cancel 
 			return
 		}
 		delete(e.all, f)
-		close(f.stop)
+		f.end()
 		n.fsm.Record(len(e.all) > 0)
 	}
 }
@@ -76,10 +81,14 @@ func (n *Node) ExpiredKeys() int64 { return n.fsm.Expired() }
 
 // tell is called on the apply goroutine.
 func (e *effects) tell(index uint64, what []command.Effect) {
+	x := entryEffects{index: index, effects: what, at: time.Now()}
+	for i := range what {
+		x.bytes += what[i].Size()
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for f := range e.all {
-		f.add(entryEffects{index, what})
+		f.add(x)
 	}
 }
 
@@ -89,27 +98,53 @@ func (e *effects) close() {
 	e.closed = true
 	for f := range e.all {
 		delete(e.all, f)
-		close(f.stop)
+		f.end()
 	}
 	e.mu.Unlock()
 	e.wg.Wait()
 }
 
+// add does not count the largest entry: it was in memory anyway, and to have one is not to be behind.
 func (f *effectsFollower) add(x entryEffects) {
 	f.mu.Lock()
-	if f.size+len(x.effects) > effectsBacklog {
-		x.effects = nil
+	f.queue, f.bytes, f.largest = append(f.queue, x), f.bytes+x.bytes, max(f.largest, x.bytes)
+	if x.effects == nil || f.bytes-f.largest > effectsBacklog {
+		f.giveUp()
 	}
-	if x.effects == nil { // whatever waits is part of "anything"
-		f.queue, f.size = f.queue[:0], 0
-	}
-	f.queue = append(f.queue, x)
-	f.size += len(x.effects)
 	f.mu.Unlock()
 	select {
 	case f.wake <- struct{}{}:
 	default:
 	}
+}
+
+// giveUp puts "anything" in the place of all that waits. The caller holds mu.
+func (f *effectsFollower) giveUp() {
+	f.queue, f.bytes, f.largest = []entryEffects{{index: f.queue[len(f.queue)-1].index}}, 0, 0
+}
+
+// next takes the first entry that waits, if there is one.
+func (f *effectsFollower) next() (x entryEffects, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.queue) == 0 {
+		f.largest = 0
+		return x, false
+	}
+	if first := &f.queue[0]; len(first.effects) > 0 && time.Since(first.at) > f.lag {
+		f.giveUp()
+	}
+	x, f.queue[0] = f.queue[0], entryEffects{}
+	f.queue, f.bytes = f.queue[1:], f.bytes-x.bytes
+	return x, true
+}
+
+// end is for one who is given no more. What waits is not told.
+func (f *effectsFollower) end() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queue = nil
+	close(f.stop)
 }
 
 func (f *effectsFollower) run() {
@@ -119,11 +154,7 @@ func (f *effectsFollower) run() {
 		case <-f.stop:
 			return
 		}
-		f.mu.Lock()
-		queue := f.queue
-		f.queue, f.size = nil, 0
-		f.mu.Unlock()
-		for _, x := range queue {
+		for x, ok := f.next(); ok; x, ok = f.next() {
 			f.fn(x.index, x.effects)
 		}
 	}

@@ -340,7 +340,7 @@ func (x *run) command(op int, args [][]byte) (command.Reply, error) {
 	}
 	if x.recording {
 		if changes := x.tx.Changes(); len(changes) > 0 {
-			f.effects = append(f.effects, command.Effect{Args: slices.Clone(args), Reply: reply, Changes: changes, Request: x.request})
+			f.effects = append(f.effects, command.Effect{Args: slices.Clone(args), Changes: changes, Request: x.request})
 		}
 	}
 	return reply, f.checkLevel()

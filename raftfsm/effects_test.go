@@ -97,7 +97,7 @@ func TestEffectsOfALongEntry(t *testing.T) {
 		t.Fatalf("%d effects of %d commands", len(told), n)
 	}
 	for i, e := range told {
-		if got, want := fmt.Sprintf("%s %d", e.Args, e.Reply.Int), fmt.Sprintf("[RPUSH %d %d] %d", i%keys, i, i/keys+1); got != want {
+		if got, want := fmt.Sprintf("%s %d", e.Args, e.Changes[0].After), fmt.Sprintf("[RPUSH %d %d] %d", i%keys, i, i/keys+1); got != want {
 			t.Fatalf("told %s, want %s", got, want)
 		}
 	}

@@ -125,8 +125,7 @@ func (m trackMode) check(x *tracker, prefixes []string, fresh bool) error {
 	return nil
 }
 
-// maxTrackedPrefixes is how many one connection may follow: every changed key
-// is compared with all of them.
+// maxTrackedPrefixes is how many one connection may follow: each is compared with all its others.
 const maxTrackedPrefixes = 1000
 
 // overlaps gives the first of the others that is the beginning of a prefix, or
@@ -303,19 +302,15 @@ func (s *session) rememberAt(items []item, visible uint64) {
 	}
 }
 
-// noteOwn notes what the connection has written, and lets those who track it at
-// this node hear of it first.
+// noteOwn notes what the connection has written.
 func (s *session) noteOwn(results []command.Result) {
 	x := s.tracker.Load()
-	last := uint64(0)
 	for i := range results {
 		if x != nil {
 			s.server.tracking.wrote(x, &results[i])
 		}
-		last = max(last, results[i].Index)
 		if err := results[i].Err; err == nil || errors.Is(err, command.ErrUnknownOutcome) {
 			s.unsettled = err != nil
 		}
 	}
-	s.server.tracking.settle(last)
 }

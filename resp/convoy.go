@@ -73,8 +73,22 @@ const answeredTogether = 64
 
 // arrived is called with the results of all.
 func (c *convoy) arrived(results []command.Result) {
+	srv := c.server
 	c.members[0].halfDone()
-	c.server.crowd.leave(c.weight)
+	srv.crowd.leave(c.weight)
+	if srv.settled(results) {
+		c.answer(results)
+		return
+	}
+	go func() {
+		srv.settle(results)
+		c.answer(results)
+		srv.endTold()
+	}()
+}
+
+// answer gives each its replies. Those of the last ones go when the server's turn is ended.
+func (c *convoy) answer(results []command.Result) {
 	for some := range slices.Chunk(c.members, answeredTogether) {
 		for _, m := range some {
 			m.carriedOut(results[:m.requests])

@@ -47,6 +47,7 @@ func (s *session) debugPopulate(args [][]byte) (command.Reply, error) {
 		}
 		results := s.server.store.Propose(s.server.requests.context(), []command.Request{req})
 		s.noteOwn(results)
+		s.server.settle(results)
 		if err := results[0].Err; err != nil {
 			return command.Reply{}, storeError(err, command.ErrUnknownOutcome)
 		}

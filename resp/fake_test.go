@@ -219,7 +219,7 @@ func (f *fakeStore) apply(tx *keyspace.Tx, op int, args command.Args) command.Re
 		return command.Fail(err)
 	}
 	if changes := tx.Changes(); len(changes) > 0 {
-		f.effects = append(f.effects, command.Effect{Args: args, Reply: reply, Changes: changes, Request: f.requests})
+		f.effects = append(f.effects, command.Effect{Args: args, Changes: changes, Request: f.requests})
 	}
 	return reply
 }
@@ -280,7 +280,7 @@ func (f *fakeStore) Watch(fn func([]string)) (cancel func()) {
 	}
 }
 
-func (f *fakeStore) Effects(fn func(uint64, []command.Effect)) (cancel func()) {
+func (f *fakeStore) Effects(_ time.Duration, fn func(uint64, []command.Effect)) (cancel func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.followed++

@@ -234,7 +234,7 @@ func infoStats(s *session, f *infoFields) error {
 	f.add("pubsubshard_channels", s.server.pubsub.size(byShard))
 	f.none(0, "latest_fork_usec total_forks migrate_cached_sockets slave_expires_tracked_keys active_defrag_hits active_defrag_misses "+
 		"active_defrag_key_hits active_defrag_key_misses total_active_defrag_time current_active_defrag_time")
-	s.server.tracking.settle(s.server.store.Visible())
+	s.server.tracking.progress.await(s.server.store.Visible(), s.server.stop)
 	_, keys, items, prefixes := s.server.tracking.figures()
 	f.add("tracking_total_keys", keys)
 	f.add("tracking_total_items", items)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -17,12 +18,20 @@ import (
 // because it took a state over from another, it cannot tell: who listens is
 // disconnected then, as after messages that have not arrived.
 type keyEvents struct {
-	server  *Server
-	classes atomic.Uint32 // redis.EventClass; 0: nothing is told
+	server   *Server
+	classes  atomic.Uint32 // redis.EventClass; 0: nothing is told
+	progress progress
 
 	mu       sync.Mutex
 	unfollow func()
 }
+
+const (
+	// eventsLead is how many entries of the log may wait to be told before writers at this node are slowed down.
+	eventsLead = 16
+	// eventsLag is how late an event is told at most. Then who listens is disconnected.
+	eventsLag = 10 * time.Second
+)
 
 // keyEventPrefix begins the names of channels that tell of keys.
 const keyEventPrefix = "__key"
@@ -37,7 +46,8 @@ func (k *keyEvents) choose(classes redis.EventClass) {
 	if classes&(redis.EventKeyspace|redis.EventKeyevent) == 0 || classes&^(redis.EventKeyspace|redis.EventKeyevent) == 0 {
 		k.stopLocked()
 	} else if k.unfollow == nil {
-		k.unfollow = k.server.store.Effects(k.happened)
+		k.unfollow = k.server.store.Effects(eventsLag, k.happened)
+		k.progress.start(k.server.store.Visible())
 	}
 }
 
@@ -51,11 +61,13 @@ func (k *keyEvents) stopLocked() {
 	if k.unfollow != nil {
 		k.unfollow()
 		k.unfollow = nil
+		k.progress.stop()
 	}
 }
 
 // happened hears what an entry of the log did; nil: nobody knows.
-func (k *keyEvents) happened(_ uint64, effects []command.Effect) {
+func (k *keyEvents) happened(index uint64, effects []command.Effect) {
+	defer k.progress.reach(index)
 	if effects == nil {
 		k.unknown()
 		return

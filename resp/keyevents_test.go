@@ -3,6 +3,7 @@ package resp
 import (
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -269,6 +270,30 @@ func TestKeyEventsOfAGroup(t *testing.T) {
 		text := strings.Join(got, ", ")
 		if !strings.HasPrefix(text, "set lease, expire lease, expired lease, site.create site:demo") || strings.Contains(text, "secret:") || strings.Contains(text, "system:") {
 			t.Errorf("listener %d heard %s", i, text)
+		}
+	}
+}
+
+// One transaction has tens of thousands of commands, and one command as many keys. A listener hears of each.
+func TestEventsOfALargeWrite(t *testing.T) {
+	t.Parallel()
+	const n = 20_000
+	srv := startServer(t, Config{}, startNode(t))
+	writer, listener := dial(t, srv.Addr()), dial(t, srv.Addr())
+	writer.want("+OK", "CONFIG", "SET", "notify-keyspace-events", "EA")
+	listener.do("PSUBSCRIBE", "__keyevent@0__:*")
+	var sets strings.Builder
+	del := []string{"DEL"}
+	for i := range n {
+		sets.WriteString(frame("SET", strconv.Itoa(i), "v"))
+		del = append(del, strconv.Itoa(i))
+	}
+	writer.write(frame("MULTI") + sets.String() + frame("EXEC") + frame(del...))
+	for _, event := range []string{"set", "del"} {
+		for i := range n {
+			if got, want := listener.read(), fmt.Sprintf(`["pmessage" "__keyevent@0__:*" "__keyevent@0__:%s" "%d"]`, event, i); got != want {
+				t.Fatalf("he hears %s, want %s", got, want)
+			}
 		}
 	}
 }

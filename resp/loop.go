@@ -169,10 +169,7 @@ func (s *session) way(batch [][][]byte) way {
 			return wayAny
 		}
 	}
-	switch {
-	case all == wayWrite && srv.tracking.some.Load():
-		return wayAny
-	case all != wayBrief && (s.onlyListens() || srv.acl.doubted.Load()):
+	if all != wayBrief && (s.onlyListens() || srv.acl.doubted.Load()) {
 		return wayAny
 	}
 	return all
@@ -262,15 +259,7 @@ func (s *session) halfDone() {
 // carriedOut is called with the results of what start has sent.
 func (s *session) carriedOut(results []command.Result) {
 	s.endBulkTurn(results)
-	if s.server.tracking.some.Load() { // which has to be told first
-		go s.goOn(results, nil)
-		return
-	}
-	s.goOn(results, &s.server.told)
-}
-
-func (s *session) goOn(results []command.Result, t *turn) {
-	s.finish(t, func(items []item) bool {
+	s.finish(&s.server.told, func(items []item) bool {
 		s.run.take(items, results)
 		return true
 	})

@@ -184,7 +184,9 @@ func (r *run) propose(items []item, taken func()) {
 		}
 	}
 	r.began = r.s.server.stopwatch()
-	r.take(items, r.s.proposeThen(p.requests, taken))
+	results := r.s.proposeThen(p.requests, taken)
+	r.take(items, results)
+	r.s.server.settle(results)
 }
 
 // proposal is what is to be proposed in one call.

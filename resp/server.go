@@ -133,7 +133,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.requests.parent, s.requests.limit = s.ctx, config.RequestTimeout
 	s.pubsub = newPubsub(s.live, &s.stats.Lagged)
 	s.tracking = newTracking(s)
-	s.events.server = s
+	s.events.server, s.events.progress.lead = s, eventsLead
 	s.acl = newACL()
 	s.implied = impliedDefault(config.Password)
 	s.implied.compile(s.catalog)

@@ -53,10 +53,10 @@ type Store interface {
 	// if any may have. fn must not block.
 	Watch(fn func(touched []string)) (cancel func())
 	// Effects calls fn with what each entry of the log did to keys, in order,
-	// on a goroutine of its own. effects is nil if that is not known: anything
-	// may have happened. What a read that begins after Effects has returned does
-	// not see is told.
-	Effects(fn func(index uint64, effects []command.Effect)) (cancel func())
+	// on a goroutine of its own. effects is nil if that is not known, as after
+	// more than lag: anything may have happened. What a read that begins after
+	// Effects has returned does not see is told.
+	Effects(lag time.Duration, fn func(index uint64, effects []command.Effect)) (cancel func())
 	// Visible is the index of the last entry of the log that View and Walk show
 	// from now on.
 	Visible() uint64

@@ -112,3 +112,43 @@ func (t *trackedKeys) forget(k *trackedKey, x *tracker) {
 		t.bytes -= trackedOthersBytes
 	}
 }
+
+// trackedPrefixes is who follows which prefixes (BCAST). It is guarded by tracking.mu.
+type trackedPrefixes struct {
+	followers map[string]map[*tracker]struct{}
+	lengths   map[int]int // how many prefixes have each
+}
+
+func newTrackedPrefixes() trackedPrefixes {
+	return trackedPrefixes{followers: map[string]map[*tracker]struct{}{}, lengths: map[int]int{}}
+}
+
+func (t *trackedPrefixes) follow(prefix string, x *tracker) {
+	if t.followers[prefix] == nil {
+		t.followers[prefix] = map[*tracker]struct{}{}
+		t.lengths[len(prefix)]++
+	}
+	t.followers[prefix][x] = struct{}{}
+}
+
+// leave is for one who follows.
+func (t *trackedPrefixes) leave(prefix string, x *tracker) {
+	if delete(t.followers[prefix], x); len(t.followers[prefix]) > 0 {
+		return
+	}
+	delete(t.followers, prefix)
+	if t.lengths[len(prefix)]--; t.lengths[len(prefix)] == 0 {
+		delete(t.lengths, len(prefix))
+	}
+}
+
+// of gives those that a key has, in any order. Thousands of prefixes have few lengths.
+func (t *trackedPrefixes) of(key string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for n := range t.lengths {
+			if n <= len(key) && t.followers[key[:n]] != nil && !yield(key[:n]) {
+				return
+			}
+		}
+	}
+}

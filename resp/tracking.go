@@ -1,9 +1,7 @@
 package resp
 
 import (
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/parlorchat/parlor/resp/wire"
@@ -11,9 +9,6 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
 )
-
-// invalidateChannel is where clients of RESP2 hear of keys that changed.
-const invalidateChannel = "__redis__:invalidate"
 
 const (
 	// trackedBytes is how much memory the table takes at most, and trackedShare what part of Config.ClientMemory.
@@ -24,8 +19,8 @@ const (
 	heldKeyBytes = 256
 	// allHeldKeys is how many may wait for all connections until each has no more than its share of them.
 	allHeldKeys = 2 * heldKeys
-	// settleLimit is how long an answer waits at most for others to be told.
-	settleLimit = 100 * time.Millisecond
+	// cachesLag is how late caches are told of keys at most. Then they are told to forget everything.
+	cachesLag = 3 * time.Second
 	// deafLimit is how often the housekeeper finds no leader, or this node stale, until it may have
 	// been cut off from a group that goes on.
 	deafLimit = 3
@@ -42,18 +37,19 @@ const (
 type tracking struct {
 	server *Server
 	room   int // bytes that keys may take
+	// progress has no lead: a program whose write was answered knows that its own caches at this node
+	// are true, as with Redis. It is on while there are trackers.
+	progress progress
 
 	mu       sync.Mutex
 	trackers map[*tracker]struct{}
 	keys     trackedKeys
-	prefixes map[string]map[*tracker]struct{}
-	waits    int // of all trackers
-	reached  uint64
-	advance  chan struct{} // closed when reached moves on; nil: nobody waits
+	prefixes trackedPrefixes
+	waits    int     // of all trackers
+	told     hearers // see unlock
 	unfollow func()
 
-	some atomic.Bool // there are trackers
-	deaf int         // so many times in a row nobody led the group; the housekeeper's
+	deaf int // so many times in a row nobody led the group; the housekeeper's
 }
 
 // trackMode is what CLIENT TRACKING asked for.
@@ -75,17 +71,10 @@ type tracker struct {
 	gone    bool
 	broken  bool // the connection that was to be told has ended
 	held    bool
-	waiting []invalidation
+	waiting []*invalidation
 	waits   int               // keys in waiting, as heldKeys counts
 	own     map[uint64]uint64 // requests of this connection that may still be told, and their entries
 	amid    uint64            // index of the last entry within which it has read: see readsAmid
-}
-
-// invalidation is one message: keys, or everything.
-type invalidation struct {
-	keys       []string
-	requests   []uint64 // that changed the keys, of this node; only for NOLOOP
-	everything bool
 }
 
 func newTracking(s *Server) *tracking {
@@ -93,7 +82,16 @@ func newTracking(s *Server) *tracking {
 	if all := s.config.ClientMemory; all > 0 {
 		room = min(room, all/trackedShare)
 	}
-	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}, prefixes: map[string]map[*tracker]struct{}{}}
+	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}, prefixes: newTrackedPrefixes()}
+}
+
+// unlock gives mu back for one who may have sent messages. They go out then: all for a connection in one
+// piece, and while others use the table.
+func (t *tracking) unlock() {
+	told := t.told
+	t.told = nil
+	t.mu.Unlock()
+	told.flush()
 }
 
 // begin adds a connection that is being served, or changes its mode and adds
@@ -102,43 +100,36 @@ func (t *tracking) begin(x *tracker, mode trackMode, prefixes []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.trackers[x] = struct{}{}
-	t.some.Store(true)
 	x.mode, x.broken, x.held = mode, false, true
 	all := map[string]struct{}{}
 	for _, p := range append(x.prefixes, prefixes...) {
 		all[p] = struct{}{}
-		if t.prefixes[p] == nil {
-			t.prefixes[p] = map[*tracker]struct{}{}
-		}
-		t.prefixes[p][x] = struct{}{}
+		t.prefixes.follow(p, x)
 	}
 	x.prefixes = sortedKeys(all)
 	if t.unfollow == nil {
-		t.reached = t.server.store.Visible() // what was before need not be told
-		t.unfollow = t.server.store.Effects(t.changed)
+		t.unfollow = t.server.store.Effects(cachesLag, t.changed)
+		t.progress.start(t.server.store.Visible())
 	}
 }
 
 // end forgets a connection.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	if x.gone {
 		return
 	}
 	t.release(x)
 	x.gone = true
 	delete(t.trackers, x)
-	t.advanced()
 	for _, p := range x.prefixes {
-		delete(t.prefixes[p], x)
-		if len(t.prefixes[p]) == 0 {
-			delete(t.prefixes, p)
-		}
+		t.prefixes.leave(p, x)
 	}
 	if len(t.trackers) == 0 {
 		t.unfollow()
 		t.unfollow = nil
+		t.progress.stop()
 		t.forgetKeys()
 		return
 	}
@@ -158,7 +149,7 @@ func (t *tracking) forgetKeys() {
 // visible.
 func (t *tracking) remember(x *tracker, keys [][]byte, visible uint64) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	for _, key := range keys {
 		t.keys.read(key, x, visible)
 	}
@@ -172,8 +163,9 @@ func (t *tracking) evict() {
 		if (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= t.room {
 			return
 		}
+		msg := invalidationOf(k.name, 0)
 		for x := range k.readers() {
-			t.tell(x, invalidation{keys: []string{k.name}, requests: []uint64{0}})
+			t.tell(x, msg)
 			t.keys.forget(k, x)
 		}
 	}
@@ -182,16 +174,15 @@ func (t *tracking) evict() {
 // trim is evict for one who has changed the limit.
 func (t *tracking) trim() {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	t.evict()
 }
 
 // changed hears what an entry of the log did.
 func (t *tracking) changed(index uint64, effects []command.Effect) {
+	defer t.progress.reach(index)
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.reached = index
-	t.advanced()
+	defer t.unlock()
 	if effects == nil {
 		t.tellEverything()
 		return
@@ -216,8 +207,8 @@ func (t *tracking) changed(index uint64, effects []command.Effect) {
 		}
 	}
 	for _, prefix := range sortedKeys(broadcast) {
-		for x := range t.prefixes[prefix] {
-			t.tell(x, *broadcast[prefix])
+		for x := range t.prefixes.followers[prefix] {
+			t.tell(x, broadcast[prefix])
 		}
 	}
 }
@@ -230,11 +221,12 @@ func (t *tracking) invalidate(index uint64, key string, request uint64) {
 	if k == nil {
 		return
 	}
+	msg := invalidationOf(key, request)
 	for x, read := range k.readers() {
 		if read.first >= index {
 			continue
 		}
-		t.tell(x, invalidation{keys: []string{key}, requests: []uint64{request}})
+		t.tell(x, msg)
 		switch {
 		case x.mode.noLoop && x.amid >= index:
 		case read.last >= index:
@@ -257,22 +249,14 @@ func (t *tracking) readsAmid(x *tracker, index uint64) {
 // collect puts a key into the messages of the prefixes that it has: one
 // message a prefix and entry, each key once.
 func (t *tracking) collect(broadcast map[string]*invalidation, key string, request uint64) {
-	if len(t.prefixes) == 0 || !redis.Listed([]byte(key)) {
+	if len(t.prefixes.followers) == 0 || !redis.Listed([]byte(key)) {
 		return
 	}
-	for prefix := range t.prefixes {
-		if !strings.HasPrefix(key, prefix) {
-			continue
+	for prefix := range t.prefixes.of(key) {
+		if broadcast[prefix] == nil {
+			broadcast[prefix] = &invalidation{}
 		}
-		msg := broadcast[prefix]
-		if msg == nil {
-			msg = &invalidation{}
-			broadcast[prefix] = msg
-		}
-		if n := len(msg.keys); n > 0 && msg.keys[n-1] == key && msg.requests[n-1] == request {
-			continue
-		}
-		msg.keys, msg.requests = append(msg.keys, key), append(msg.requests, request)
+		broadcast[prefix].add(key, request)
 	}
 }
 
@@ -280,15 +264,15 @@ func (t *tracking) collect(broadcast map[string]*invalidation, key string, reque
 func (t *tracking) tellEverything() {
 	t.forgetKeys()
 	for x := range t.trackers {
-		t.tell(x, invalidation{everything: true})
+		t.tell(x, &invalidation{everything: true})
 	}
 }
 
 // forgetAll tells one connection that anything may have changed.
 func (t *tracking) forgetAll(x *tracker) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.tell(x, invalidation{everything: true})
+	defer t.unlock()
+	t.tell(x, &invalidation{everything: true})
 }
 
 // watchGroup is told once in a while whether this node has a leader and keeps up with him. If not,
@@ -296,19 +280,19 @@ func (t *tracking) forgetAll(x *tracker) {
 // known to be true any more. They are told so once, and find out that nothing can be
 // confirmed here when they read again.
 func (t *tracking) watchGroup(hears bool) {
-	if hears || !t.some.Load() {
+	if hears || !t.progress.on.Load() {
 		t.deaf = 0
 		return
 	}
 	if t.deaf++; t.deaf == deafLimit {
 		t.mu.Lock()
-		defer t.mu.Unlock()
+		defer t.unlock()
 		t.tellEverything()
 	}
 }
 
 // tell sends a message, or keeps it while the connection is being served.
-func (t *tracking) tell(x *tracker, msg invalidation) {
+func (t *tracking) tell(x *tracker, msg *invalidation) {
 	if x.gone {
 		return
 	}
@@ -319,19 +303,16 @@ func (t *tracking) tell(x *tracker, msg invalidation) {
 	if len(x.waiting) > 0 && x.waiting[0].everything { // which is told later than this has happened
 		return
 	}
-	x.waiting = append(x.waiting, msg)
-	for _, key := range msg.keys {
-		n := 1 + len(key)/heldKeyBytes
-		x.waits, t.waits = x.waits+n, t.waits+n
-	}
+	n := msg.weight()
+	x.waiting, x.waits, t.waits = append(x.waiting, msg), x.waits+n, t.waits+n
 	if msg.everything || x.waits > heldKeys || t.waits > allHeldKeys && x.waits > allHeldKeys/len(t.trackers) {
 		t.takeWaiting(x)
-		x.waiting = []invalidation{{everything: true}}
+		x.waiting = []*invalidation{{everything: true}}
 	}
 }
 
 // takeWaiting gives what was kept for a connection, and keeps it no longer.
-func (t *tracking) takeWaiting(x *tracker) []invalidation {
+func (t *tracking) takeWaiting(x *tracker) []*invalidation {
 	waiting := x.waiting
 	t.waits -= x.waits
 	x.waiting, x.waits = nil, 0
@@ -348,7 +329,7 @@ func (t *tracking) hold(x *tracker) {
 // letGo sends what was held.
 func (t *tracking) letGo(x *tracker) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	t.release(x)
 }
 
@@ -358,7 +339,7 @@ func (t *tracking) release(x *tracker) {
 		t.send(x, msg)
 	}
 	for request, index := range x.own {
-		if index <= t.reached {
+		if index <= t.progress.reached.Load() {
 			delete(x.own, request)
 		}
 	}
@@ -375,27 +356,13 @@ func (t *tracking) wrote(x *tracker, res *command.Result) {
 	x.own[res.Request] = res.Index
 }
 
-// withoutOwn leaves out the keys that the connection itself has changed.
-func (x *tracker) withoutOwn(msg invalidation) invalidation {
-	if !x.mode.noLoop || len(x.own) == 0 || msg.everything {
-		return msg
-	}
-	var rest invalidation
-	for i, key := range msg.keys {
-		if _, own := x.own[msg.requests[i]]; !own {
-			rest.keys = append(rest.keys, key)
-		}
-	}
-	return rest
-}
-
 // tellBefore sends what is held, as far as the connection is told itself after
 // the replies in out. It is right when no reply is to follow whose value is known
 // already. So who has changed a key that it caches hears of that with the answer
 // and not a moment later, when it may have read its cache.
 func (t *tracking) tellBefore(x *tracker, out []byte) []byte {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	for _, msg := range t.takeWaiting(x) {
 		if to, frame := t.addressed(x, msg); to == x.session {
 			out = append(out, frame...)
@@ -407,60 +374,39 @@ func (t *tracking) tellBefore(x *tracker, out []byte) []byte {
 }
 
 // send puts a message before the connection that is to hear it.
-func (t *tracking) send(x *tracker, msg invalidation) { t.push(t.addressed(x, msg)) }
+func (t *tracking) send(x *tracker, msg *invalidation) { t.push(t.addressed(x, msg)) }
 
 // push never waits: who does not read is dropped. Who just takes its time over a
 // large reply has more waiting than a subscriber may.
 func (t *tracking) push(to *session, frame []byte) {
 	if len(frame) > 0 {
-		_ = to.guard.out.push(frame, t.server.live.hardLimit(to.class()))
+		_ = t.told.give(to.guard.out, frame, t.server.live.hardLimit(to.class()))
 	}
 }
 
 // addressed gives the connection that is to hear a message, and what it is
 // sent: nothing if it changed the keys itself and does not want to hear of that,
 // or does not listen.
-func (t *tracking) addressed(x *tracker, msg invalidation) (to *session, frame []byte) {
-	to, msg = x.session, x.withoutOwn(msg)
-	if !msg.everything && len(msg.keys) == 0 {
-		return to, nil
+func (t *tracking) addressed(x *tracker, msg *invalidation) (to *session, frame []byte) {
+	if to = x.session; x.mode.noLoop {
+		if msg = msg.without(x.own); msg == nil {
+			return to, nil
+		}
 	}
 	if x.mode.redirect != 0 {
-		if other := t.server.session(x.mode.redirect); other != nil && !other.guard.ending.Load() {
-			to = other
-		} else {
-			x.broken = true
-			return to, to.pushOf(wire.RESP3, command.BulkString("tracking-redir-broken"), command.Int(x.mode.redirect))
+		other := t.server.session(x.mode.redirect)
+		if other == nil || other.guard.ending.Load() {
+			if x.broken = true; to.proto.Load() != wire.RESP3 {
+				return to, nil
+			}
+			return to, wire.AppendPush(nil, []command.Reply{command.BulkString("tracking-redir-broken"), command.Int(x.mode.redirect)}, wire.RESP3)
 		}
+		to = other
 	}
-	keys := msg.keyList()
-	if to.proto.Load() != wire.RESP3 && x.mode.redirect != 0 && to.subscriptions() > 0 {
-		return to, to.pushOf(wire.RESP2, command.BulkString("message"), command.BulkString(invalidateChannel), keys)
+	if proto := int(to.proto.Load()); proto == wire.RESP3 || x.mode.redirect != 0 && to.subscriptions() > 0 {
+		return to, msg.frame(proto)
 	}
-	return to, to.pushOf(wire.RESP3, command.BulkString("invalidate"), keys)
-}
-
-// keyList is each key once, or null.
-func (m *invalidation) keyList() command.Reply {
-	if m.everything {
-		return command.Null()
-	}
-	list, seen := command.Array(), map[string]bool{}
-	for _, key := range m.keys {
-		if !seen[key] {
-			seen[key] = true
-			list.Elems = append(list.Elems, command.BulkString(key))
-		}
-	}
-	return list
-}
-
-// pushOf gives a frame for a connection that speaks the protocol.
-func (s *session) pushOf(proto int, frame ...command.Reply) []byte {
-	if int(s.proto.Load()) != proto {
-		return nil
-	}
-	return wire.AppendPush(nil, frame, proto)
+	return to, nil
 }
 
 // isBroken says whether the connection that was to be told has ended.
@@ -470,48 +416,9 @@ func (t *tracking) isBroken(x *tracker) bool {
 	return x.broken
 }
 
-// settle waits until what happened up to an index of the log is told, or waits
-// for connections that are being served. So a program whose write was answered
-// knows that its own caches at this node are true, as with Redis.
-func (t *tracking) settle(index uint64) {
-	if !t.some.Load() {
-		return
-	}
-	patience := time.NewTimer(settleLimit)
-	defer patience.Stop()
-	for {
-		t.mu.Lock()
-		if len(t.trackers) == 0 || t.reached >= index {
-			t.mu.Unlock()
-			return
-		}
-		if t.advance == nil {
-			t.advance = make(chan struct{})
-		}
-		advance := t.advance
-		t.mu.Unlock()
-		select {
-		case <-advance:
-		case <-patience.C:
-			return
-		case <-t.server.stop:
-			return
-		}
-	}
-}
-
-// advanced wakes who waits in settle; the caller holds mu.
-func (t *tracking) advanced() {
-	t.some.Store(len(t.trackers) > 0)
-	if t.advance != nil {
-		close(t.advance)
-		t.advance = nil
-	}
-}
-
 // figures are those of INFO.
 func (t *tracking) figures() (clients, keys, items, prefixes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.trackers), len(t.keys.byName), t.keys.items, len(t.prefixes)
+	return len(t.trackers), len(t.keys.byName), t.keys.items, len(t.prefixes.followers)
 }

@@ -292,14 +292,14 @@ func TestTrackingIsBounded(t *testing.T) {
 	x := srv.clients()[0].tracker.Load()
 	srv.tracking.hold(x)
 	for i := range heldKeys + 1 {
-		srv.tracking.tell(x, invalidation{keys: []string{strconv.Itoa(i)}, requests: []uint64{0}})
+		srv.tracking.tell(x, invalidationOf(strconv.Itoa(i), 0))
 	}
 	srv.tracking.letGo(x)
 	if got := c.read(); got != `>["invalidate" null]` {
 		t.Errorf("after too many keys the client is told %s", got)
 	}
 	srv.tracking.hold(x)
-	srv.tracking.tell(x, invalidation{keys: []string{strings.Repeat("k", heldKeys*heldKeyBytes)}, requests: []uint64{0}})
+	srv.tracking.tell(x, invalidationOf(strings.Repeat("k", heldKeys*heldKeyBytes), 0))
 	srv.tracking.letGo(x)
 	if got := c.read(); got != `>["invalidate" null]` {
 		t.Errorf("after keys that are too long the client is told %.40s", got)
@@ -329,7 +329,7 @@ func TestWhatWaitsForACrowdOfCachesIsBounded(t *testing.T) {
 		trackers = append(trackers, s.tracker.Load())
 		srv.tracking.hold(s.tracker.Load())
 	}
-	msg, most := invalidation{keys: []string{"k"}, requests: []uint64{0}}, 0
+	msg, most := invalidationOf("k", 0), 0
 	srv.tracking.mu.Lock()
 	for range heldKeys {
 		kept := 0
@@ -359,6 +359,59 @@ func TestWhatWaitsForACrowdOfCachesIsBounded(t *testing.T) {
 	if srv.tracking.waits != 0 {
 		t.Errorf("all are told, and %d keys are counted as waiting", srv.tracking.waits)
 	}
+}
+
+// Caches of all kinds follow one prefix, and others follow prefixes within it and beside it. One of them
+// writes few keys, some or many in one command. Each is told what Redis tells him.
+func TestManyCachesAreToldOfOneWrite(t *testing.T) {
+	t.Parallel()
+	modes := []string{"PREFIX user: NOLOOP", "PREFIX user:", "PREFIX user:", "PREFIX user: NOLOOP", "", "PREFIX user:1 PREFIX user:2", "PREFIX users", "PREFIX user: REDIRECT"}
+	var told [2][]string
+	srv := startServer(t, Config{}, startNode(t))
+	for side, addr := range []net.Addr{startRedis(t, ""), srv.Addr()} {
+		var caches []*testClient
+		for _, mode := range modes {
+			c, args := dial(t, addr), strings.Fields("CLIENT TRACKING ON BCAST "+mode)
+			c.do("HELLO", "3")
+			hearer := c
+			if strings.HasSuffix(mode, "REDIRECT") {
+				hearer = dial(t, addr)
+				args = append(args, hearer.do("CLIENT", "ID")[1:])
+				hearer.do("SUBSCRIBE", invalidateChannel)
+			}
+			c.want("+OK", args...)
+			caches = append(caches, hearer)
+		}
+		gone := dial(t, addr) // his prefixes are as long as those of others, or the same
+		gone.want("+OK", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "user:", "PREFIX", "guest1")
+		gone.want("+OK", "CLIENT", "TRACKING", "OFF")
+		for _, n := range []int{3, 1000, 10_000} {
+			args := []string{"MSET", "user", "v"}
+			for i := range n {
+				args = append(args, fmt.Sprint("user:", i), "v")
+			}
+			caches[0].want("+OK", args...)
+			waitFor(t, "all to be told", func() bool { return srv.tracking.progress.lets(srv.store.Visible()) })
+			for i, c := range caches {
+				told[side] = append(told[side], fmt.Sprintf("%q, %d keys: %s", modes[i], n, toldBeforePong(c)))
+			}
+		}
+	}
+	for i := range told[0] {
+		if told[0][i] != told[1][i] {
+			t.Errorf("redis: %.200s\n here: %.200s", told[0][i], told[1][i])
+		}
+	}
+}
+
+// toldBeforePong gives the words of what a client was told until now, sorted.
+func toldBeforePong(c *testClient) (words []string) {
+	c.write(frame("PING"))
+	for got := c.read(); !strings.Contains(strings.ToLower(got), "pong"); got = c.read() {
+		words = append(words, strings.FieldsFunc(got, func(r rune) bool { return strings.ContainsRune("[] ", r) })...)
+	}
+	slices.Sort(words)
+	return words
 }
 
 // A node with little memory remembers fewer keys, and tells which it has given up.

@@ -374,6 +374,7 @@ func (s *session) execWrites(tx *transaction) error {
 		results := s.propose([]command.Request{tx.request})
 		s.server.noteCommit(time.Since(sent))
 		s.noteOwn(results)
+		s.server.settle(results)
 		res, exec[0].work = results[0], results[0].Work
 		remembered(res.Index)
 		s.run.learnLabour(exec)

@@ -213,6 +213,10 @@ func tightLoads() []tightLoad {
 		{name: "short messages to subscribers who do not read", clients: 5, pipeline: 1, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), "hello"}
 		}},
+		{name: "values of 500 KB beside listeners to their events", clients: 20, pipeline: 1, command: set(20, mb[:500<<10]),
+			before: deafFollowers(5000, "CONFIG SET notify-keyspace-events EA", "SUBSCRIBE __keyevent@0__:set")},
+		{name: "keys of 1 KB beside caches that do not read", clients: 50, pipeline: 16, before: deafFollowers(1000, "HELLO 3", "CLIENT TRACKING ON BCAST"),
+			command: func(client, i int) []string { return []string{"SET", fmt.Sprint(client, i%100, mb[:1<<10]), "v"} }},
 	}
 }
 
@@ -235,6 +239,20 @@ func deafSubscribers(t *testing.T, at *rawClient) {
 		t.Cleanup(c.close)
 		c.send("SUBSCRIBE", strconv.Itoa(i/2))
 		c.flush(t, 1)
+	}
+}
+
+// deafFollowers has so many clients say some commands where a client is connected, and read nothing.
+func deafFollowers(n int, commands ...string) func(*testing.T, *rawClient) {
+	return func(t *testing.T, at *rawClient) {
+		for range n {
+			c := dialRaw(t, at.conn.RemoteAddr().String())
+			t.Cleanup(c.close)
+			for _, command := range commands {
+				c.send(strings.Fields(command)...)
+			}
+			c.flush(t, 0)
+		}
 	}
 }
 

@@ -113,6 +113,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	x.tx.Heed(&f.question)
 	if x.recording = f.followed(); x.recording { // not before Begin: see Record
 		x.tx.Record()
+		f.effects = make([]command.Effect, 0, min(e.items, 1024))
 	}
 	f.call.Tx, f.call.Now, f.call.Index = x.tx, f.state.Clock, l.Index
 	f.tellStep()

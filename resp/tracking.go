@@ -159,8 +159,12 @@ func (t *tracking) remember(x *tracker, keys [][]byte, visible uint64) {
 // evict gives keys up while there are too many. Their readers must forget them.
 func (t *tracking) evict() {
 	most := t.server.live.trackedKeys.Load()
+	fit := func() bool { return (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= t.room }
+	if fit() { // even to begin a walk over the map takes longer than to remember a key
+		return
+	}
 	for _, k := range t.keys.byName {
-		if (most == 0 || int64(len(t.keys.byName)) <= most) && t.keys.bytes <= t.room {
+		if fit() {
 			return
 		}
 		msg := invalidationOf(k.name, 0)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,8 +22,8 @@ type followed struct {
 	rereads   bool               // they ask for each key that they hear of
 }
 
-// writers is how many clients such a load has.
-const writers = 50
+// Such a load has so many clients, each with so many keys, which its longest pipelines go through.
+const writers, longest = 50, 16
 
 func keyOf(client, i int) string { return fmt.Sprintf("key:%d:%d", client, i) }
 
@@ -49,12 +50,13 @@ func allFollowed() (all []followed) {
 	}
 	reader := func(i int) []byte {
 		b := command("CLIENT", "TRACKING", "ON")
-		for k := range 16 {
+		for k := range longest {
 			b = append(b, command("GET", keyOf(i, k))...)
 		}
 		return b
 	}
 	for _, f := range []followed{
+		{turns: turns{name: "nobody"}},
 		{turns: turns{name: "a cache that has read nothing"}, followers: 1, follow: says("CLIENT", "TRACKING", "ON")},
 		{turns: turns{name: "50 caches that read each key again"}, followers: writers, follow: reader, rereads: true},
 		{turns: turns{name: "200 caches of all keys"}, followers: 200, follow: says("CLIENT", "TRACKING", "ON", "BCAST")},
@@ -63,24 +65,30 @@ func allFollowed() (all []followed) {
 		{turns: turns{name: "50 listeners to each `set`"}, events: "KEA", followers: 50, follow: says("SUBSCRIBE", "__keyevent@0__:set")},
 	} {
 		name := "`SET` beside " + f.name
-		for _, n := range []int{1, 16} {
+		for _, n := range []int{1, longest} {
 			f.turns = pipelines(name, n, 1, set)
 			all = append(all, f)
 		}
 	}
-	get := func(key string) []byte { return command("GET", "absent:"+key) }
+	get := func(key string) []byte { return command("GET", key) }
 	timed := func(key string) []byte {
-		return slices.Concat(command("CLIENT", "CACHING", "YES"), command("MULTI"), command("PTTL", "absent:"+key), get(key), command("EXEC"))
+		return slices.Concat(command("CLIENT", "CACHING", "YES"), command("MULTI"), command("PTTL", key), get(key), command("EXEC"))
 	}
-	for _, n := range []int{1, 16} {
-		t := pipelines("`GET` by caches", n, 1, get)
-		t.first = command("CLIENT", "TRACKING", "ON")
-		all = append(all, followed{turns: t})
-	}
-	for _, n := range []int{1, 16} {
-		t := pipelines("transactions of `PTTL` and `GET` by caches that opt in", n, 7, timed)
-		t.first = command("CLIENT", "TRACKING", "ON", "OPTIN")
-		all = append(all, followed{turns: t})
+	for _, r := range []struct {
+		name  string
+		mode  string
+		lines int
+		reads func(key string) []byte
+	}{
+		{"`GET` by who does not cache", "OFF", 2, get},
+		{"`GET` by caches", "ON", 2, get},
+		{"transactions of `PTTL` and `GET` by caches that opt in", "ON OPTIN", 8, timed},
+	} {
+		for _, n := range []int{1, longest} {
+			t := pipelines(r.name, n, r.lines, r.reads)
+			t.first = command(strings.Fields("CLIENT TRACKING " + r.mode)...)
+			all = append(all, followed{turns: t})
+		}
 	}
 	return all
 }
@@ -108,7 +116,11 @@ func compareFollowed(only *regexp.Regexp, rounds int, duration time.Duration) er
 }
 
 func (f followed) run(addr string, duration time.Duration) (perSecond float64, givenUp int64, err error) {
-	if err := exchange(addr, command("CONFIG", "SET", "notify-keyspace-events", f.events), 1, 1); err != nil {
+	all := []string{"MSET"}
+	for i := range writers * longest {
+		all = append(all, keyOf(i/longest, i%longest), value)
+	}
+	if err := exchange(addr, append(command(all...), command("CONFIG", "SET", "notify-keyspace-events", f.events)...), 2, 1); err != nil {
 		return 0, 0, err
 	}
 	var lost atomic.Int64

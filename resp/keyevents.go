@@ -95,9 +95,7 @@ func hearsKeys(kind audience, name string) bool {
 	if kind != byPattern {
 		return kind == byChannel && strings.HasPrefix(name, keyEventPrefix)
 	}
-	if i := strings.IndexAny(name, `*?[\`); i >= 0 {
-		name = name[:i]
-	}
+	name = literalStart(name)
 	return strings.HasPrefix(name, keyEventPrefix) || strings.HasPrefix(keyEventPrefix, name)
 }
 

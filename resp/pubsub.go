@@ -2,8 +2,10 @@ package resp
 
 import (
 	"errors"
+	"iter"
 	"maps"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +29,7 @@ const (
 	// maxSubscriptions is how many one connection may have, of each kind.
 	maxSubscriptions = 100_000
 	// maxPattern is how long a pattern may be, in bytes: every message is
-	// compared with all of them.
+	// compared with all that begin as its channel does.
 	maxPattern = 1024
 )
 
@@ -74,8 +76,9 @@ type pubsub struct {
 	live    *settings
 	dropped *atomic.Int64
 
-	mu     sync.RWMutex
-	byName [audiences]map[string]map[*subscriber]struct{}
+	mu       sync.RWMutex
+	byName   [audiences]map[string]map[*subscriber]struct{}
+	patterns prefixIndex[string] // those of byName, by literalStart
 }
 
 func newPubsub(live *settings, dropped *atomic.Int64) *pubsub {
@@ -84,6 +87,27 @@ func newPubsub(live *settings, dropped *atomic.Int64) *pubsub {
 		p.byName[i] = map[string]map[*subscriber]struct{}{}
 	}
 	return p
+}
+
+// literalStart is what comes before the first special character of a pattern.
+func literalStart(pattern string) string {
+	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
+}
+
+// patternsFor gives those that may match a channel, and who hears each. The caller holds mu.
+func (p *pubsub) patternsFor(channel []byte) iter.Seq2[string, map[*subscriber]struct{}] {
+	return func(yield func(string, map[*subscriber]struct{}) bool) {
+		for _, patterns := range p.patterns.of(channel) {
+			for pattern := range patterns {
+				if !yield(pattern, p.byName[byPattern][pattern]) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // fewHearers is how many an event loop tells of a message by the way. They only
@@ -103,8 +127,11 @@ func (p *pubsub) few(kind audience, channel []byte) bool {
 	defer p.mu.RUnlock()
 	hearers := len(p.byName[kind][string(channel)])
 	if kind == byChannel {
-		steps := 0
-		for pattern, who := range p.byName[byPattern] {
+		steps := len(p.patterns.lengths) * len(channel)
+		if steps > fewSteps {
+			return false
+		}
+		for pattern, who := range p.patternsFor(channel) {
 			hearers += len(who)
 			if steps += len(pattern) * len(channel); steps > fewSteps {
 				return false
@@ -137,9 +164,12 @@ func (p *pubsub) subscribe(c *subscriber, kind audience, word string, names [][]
 			}
 			c.names[kind][name] = struct{}{}
 			c.counts[kind].Add(1)
-			c.bytes.Add(int64(len(name) + nameOverhead))
+			c.bytes.Add(subscriptionBytes(kind, name))
 			if p.byName[kind][name] == nil {
 				p.byName[kind][name] = map[*subscriber]struct{}{}
+				if kind == byPattern {
+					p.patterns.add(literalStart(name), name)
+				}
 			}
 			p.byName[kind][name][c] = struct{}{}
 		}
@@ -219,11 +249,21 @@ func (p *pubsub) forget(c *subscriber, kind audience, name string) {
 	}
 	delete(c.names[kind], name)
 	c.counts[kind].Add(-1)
-	c.bytes.Add(-int64(len(name) + nameOverhead))
-	delete(p.byName[kind][name], c)
-	if len(p.byName[kind][name]) == 0 {
-		delete(p.byName[kind], name)
+	c.bytes.Add(-subscriptionBytes(kind, name))
+	if delete(p.byName[kind][name], c); len(p.byName[kind][name]) > 0 {
+		return
 	}
+	if delete(p.byName[kind], name); kind == byPattern {
+		p.patterns.remove(literalStart(name), name)
+	}
+}
+
+// subscriptionBytes is how much memory one takes, roughly. A pattern is in two tables.
+func subscriptionBytes(kind audience, name string) int64 {
+	if kind == byPattern {
+		return int64(len(name) + 2*nameOverhead)
+	}
+	return int64(len(name) + nameOverhead)
 }
 
 // confirm appends what a subscriber is told of a change.
@@ -247,7 +287,7 @@ func (p *pubsub) deliver(kind audience, channel, message []byte, t *hearers) (re
 	if kind != byChannel {
 		return receivers
 	}
-	for pattern, who := range p.byName[byPattern] {
+	for pattern, who := range p.patternsFor(channel) {
 		if redis.Match(channel, []byte(pattern)) {
 			receivers += p.send(who, append([]command.Reply{command.BulkString("pmessage"), command.BulkString(pattern)}, text[1:]...), t)
 		}

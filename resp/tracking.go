@@ -44,7 +44,7 @@ type tracking struct {
 	mu       sync.Mutex
 	trackers map[*tracker]struct{}
 	keys     trackedKeys
-	prefixes trackedPrefixes
+	prefixes prefixIndex[*tracker]
 	waits    int     // of all trackers
 	told     hearers // see unlock
 	unfollow func()
@@ -82,7 +82,7 @@ func newTracking(s *Server) *tracking {
 	if all := s.config.ClientMemory; all > 0 {
 		room = min(room, all/trackedShare)
 	}
-	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}, prefixes: newTrackedPrefixes()}
+	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}}
 }
 
 // unlock gives mu back for one who may have sent messages. They go out then: all for a connection in one
@@ -104,7 +104,7 @@ func (t *tracking) begin(x *tracker, mode trackMode, prefixes []string) {
 	all := map[string]struct{}{}
 	for _, p := range append(x.prefixes, prefixes...) {
 		all[p] = struct{}{}
-		t.prefixes.follow(p, x)
+		t.prefixes.add(p, x)
 	}
 	x.prefixes = sortedKeys(all)
 	if t.unfollow == nil {
@@ -124,7 +124,7 @@ func (t *tracking) end(x *tracker) {
 	x.gone = true
 	delete(t.trackers, x)
 	for _, p := range x.prefixes {
-		t.prefixes.leave(p, x)
+		t.prefixes.remove(p, x)
 	}
 	if len(t.trackers) == 0 {
 		t.unfollow()
@@ -211,7 +211,7 @@ func (t *tracking) changed(index uint64, effects []command.Effect) {
 		}
 	}
 	for _, prefix := range sortedKeys(broadcast) {
-		for x := range t.prefixes.followers[prefix] {
+		for x := range t.prefixes.under[prefix] {
 			t.tell(x, broadcast[prefix])
 		}
 	}
@@ -253,10 +253,11 @@ func (t *tracking) readsAmid(x *tracker, index uint64) {
 // collect puts a key into the messages of the prefixes that it has: one
 // message a prefix and entry, each key once.
 func (t *tracking) collect(broadcast map[string]*invalidation, key string, request uint64) {
-	if len(t.prefixes.followers) == 0 || !redis.Listed([]byte(key)) {
+	if len(t.prefixes.under) == 0 || !redis.Listed([]byte(key)) {
 		return
 	}
-	for prefix := range t.prefixes.of(key) {
+	for n := range t.prefixes.of([]byte(key)) {
+		prefix := key[:n]
 		if broadcast[prefix] == nil {
 			broadcast[prefix] = &invalidation{}
 		}
@@ -424,5 +425,5 @@ func (t *tracking) isBroken(x *tracker) bool {
 func (t *tracking) figures() (clients, keys, items, prefixes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.trackers), len(t.keys.byName), t.keys.items, len(t.prefixes.followers)
+	return len(t.trackers), len(t.keys.byName), t.keys.items, len(t.prefixes.under)
 }

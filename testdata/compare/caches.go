@@ -63,6 +63,9 @@ func allFollowed() (all []followed) {
 		{turns: turns{name: "200 caches of 50 other prefixes each"}, followers: 200, follow: prefixes},
 		{turns: turns{name: "a listener to what expires"}, events: "Ex", followers: 1, follow: says("SUBSCRIBE", "__keyevent@0__:expired")},
 		{turns: turns{name: "50 listeners to each `set`"}, events: "KEA", followers: 50, follow: says("SUBSCRIBE", "__keyevent@0__:set")},
+		{turns: turns{name: "300 listeners to a pattern of other keys each"}, events: "KA", followers: 300, follow: func(i int) []byte {
+			return command("PSUBSCRIBE", fmt.Sprintf("__keyspace@0__:user:%d:*", i))
+		}},
 	} {
 		name := "`SET` beside " + f.name
 		for _, n := range []int{1, longest} {

@@ -27,11 +27,15 @@ type keyEvents struct {
 }
 
 const (
-	// eventsLead is how many entries of the log may wait to be told before writers at this node are slowed down.
-	eventsLead = 16
+	// When more than eventsLead entries of the log wait to be told, the answer to a write waits, for eventsWait at most.
+	eventsLead, eventsWait = 16, time.Second
 	// eventsLag is how late an event is told at most. Then who listens is disconnected.
 	eventsLag = 10 * time.Second
 )
+
+func newKeyEvents(s *Server) *keyEvents {
+	return &keyEvents{server: s, progress: progress{lead: eventsLead, limit: eventsWait}}
+}
 
 // keyEventPrefix begins the names of channels that tell of keys.
 const keyEventPrefix = "__key"

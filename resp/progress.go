@@ -11,12 +11,10 @@ import (
 // The log does not wait for those who are told what it did, caches and listeners to events of keys.
 // Writers at this node do, for a moment: see "Cached keys" in DESIGN.md.
 
-// settleLimit is how long an answer waits at most for others to be told.
-const settleLimit = 100 * time.Millisecond
-
 // progress is how far in the log somebody has come with telling. Any goroutine may use it.
 type progress struct {
-	lead uint64 // so many entries writers may be ahead
+	lead  uint64        // so many entries writers may be ahead
+	limit time.Duration // and so long they wait at most when they are further
 
 	on      atomic.Bool // anybody is being told
 	reached atomic.Uint64
@@ -50,12 +48,12 @@ func (p *progress) reach(index uint64) {
 // lets says whether who wrote the entry of an index may be answered.
 func (p *progress) lets(index uint64) bool { return !p.on.Load() || p.reached.Load()+p.lead >= index }
 
-// await waits until it lets, for settleLimit at most, or until stop is closed.
+// await waits until it lets, for limit at most, or until stop is closed.
 func (p *progress) await(index uint64, stop <-chan struct{}) {
 	if p.lets(index) {
 		return
 	}
-	patience := time.NewTimer(settleLimit)
+	patience := time.NewTimer(p.limit)
 	defer patience.Stop()
 	for advance := p.next(); !p.lets(index); advance = p.next() {
 		select {

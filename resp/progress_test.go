@@ -19,14 +19,17 @@ func (muteStore) Effects(time.Duration, func(uint64, []command.Effect)) (cancel 
 // Caches and listeners are not told. A writer is held up for them, however he writes, and answered at last.
 func TestWritersWaitForThoseWhoAreTold(t *testing.T) {
 	t.Parallel()
-	for follows, lead := range map[string]int{"CLIENT TRACKING ON": 0, "CONFIG SET notify-keyspace-events KEA": eventsLead} {
+	for follows, p := range map[string]*progress{
+		"CLIENT TRACKING ON":                    {limit: cachesWait},
+		"CONFIG SET notify-keyspace-events KEA": {lead: eventsLead, limit: eventsWait},
+	} {
 		for _, writes := range []string{"SET k v", "WAIT 0 0|SET k v", "WATCH w|MULTI|SET k v|EXEC"} {
 			t.Run(follows+", "+writes, func(t *testing.T) {
 				t.Parallel()
 				srv := startServer(t, Config{}, muteStore{newFakeStore()})
 				dial(t, srv.Addr()).want("+OK", strings.Fields(follows)...)
 				writer := dial(t, srv.Addr())
-				for range lead {
+				for range p.lead {
 					writer.want("+OK", "SET", "k", "before")
 				}
 				awaitRest(t, srv)
@@ -38,7 +41,7 @@ func TestWritersWaitForThoseWhoAreTold(t *testing.T) {
 				for range commands {
 					writer.read()
 				}
-				if took := time.Since(began); took < settleLimit {
+				if took := time.Since(began); took < p.limit {
 					t.Errorf("he was answered after %v", took)
 				}
 				writer.want(`"v"`, "GET", "k")
@@ -51,7 +54,7 @@ func TestWritersWaitForThoseWhoAreTold(t *testing.T) {
 func TestProgressWakesWhoWaits(t *testing.T) {
 	for name, happens := range map[string]func(*progress){"told": func(p *progress) { p.reach(7); p.reach(5) }, "gone": (*progress).stop} {
 		synctest.Test(t, func(t *testing.T) {
-			p, waits := &progress{lead: 2}, true
+			p, waits := &progress{lead: 2, limit: time.Second}, true
 			p.start(5)
 			go func() {
 				p.await(9, nil)

@@ -52,7 +52,7 @@ type Server struct {
 	ledFor     time.Duration
 	pubsub     *pubsub
 	tracking   *tracking
-	events     keyEvents
+	events     *keyEvents
 	acl        *acl
 	monitors   monitors
 	implied    *aclUser // default, where nobody has defined it
@@ -133,7 +133,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.requests.parent, s.requests.limit = s.ctx, config.RequestTimeout
 	s.pubsub = newPubsub(s.live, &s.stats.Lagged)
 	s.tracking = newTracking(s)
-	s.events.server, s.events.progress.lead = s, eventsLead
+	s.events = newKeyEvents(s)
 	s.acl = newACL()
 	s.implied = impliedDefault(config.Password)
 	s.implied.compile(s.catalog)

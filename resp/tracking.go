@@ -19,6 +19,8 @@ const (
 	heldKeyBytes = 256
 	// allHeldKeys is how many may wait for all connections until each has no more than its share of them.
 	allHeldKeys = 2 * heldKeys
+	// cachesWait is how long the answer to a write waits at most for caches to be told.
+	cachesWait = 100 * time.Millisecond
 	// cachesLag is how late caches are told of keys at most. Then they are told to forget everything.
 	cachesLag = 3 * time.Second
 	// deafLimit is how often the housekeeper finds no leader, or this node stale, until it may have
@@ -82,7 +84,7 @@ func newTracking(s *Server) *tracking {
 	if all := s.config.ClientMemory; all > 0 {
 		room = min(room, all/trackedShare)
 	}
-	return &tracking{server: s, room: int(room), trackers: map[*tracker]struct{}{}}
+	return &tracking{server: s, room: int(room), progress: progress{limit: cachesWait}, trackers: map[*tracker]struct{}{}}
 }
 
 // unlock gives mu back for one who may have sent messages. They go out then: all for a connection in one

@@ -77,6 +77,13 @@ func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
 		`:7 +OK [:8 ["n"]] +OK [+OK :1] +OK [:2]`, "[[1] [2] [1] [1]]")
 	play("INCR n, MULTI, GET n, EXEC, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC",
 		`:3 +OK ["3"] +OK +OK +OK [:4]`, "[[1] [1]]")
+	// Of a client who caches, only the reads that have to be remembered part it.
+	const mixed, replies = "SET m 1, GET k, SET m 2, MULTI, DEL m, EXEC, MULTI, GET k, SET m 3, EXEC", "+OK nil +OK +OK [:1] +OK [nil +OK]"
+	play("CLIENT TRACKING ON OPTIN, "+mixed, "+OK "+replies, "[[2 1 1 2]]")
+	play("SET m 1, CLIENT CACHING YES, GET k, SET m 2, GET k, SET m 3", "+OK +OK nil +OK nil +OK", "[[1] [2 1]]")
+	play("CLIENT CACHING YES, MULTI, GET k, SET m 3, EXEC, SET m 4", "+OK +OK [nil +OK] +OK", "[[2] [1]]")
+	play("CLIENT TRACKING OFF, CLIENT TRACKING ON BCAST, "+mixed, "+OK +OK "+replies, "[[2 1 1 2]]")
+	play("CLIENT TRACKING OFF, CLIENT TRACKING ON, "+mixed, "+OK +OK "+replies, "[[1] [1 1] [2]]")
 }
 
 // Reads between writes go with them where they are short and will stay so. Whatever is

@@ -15,11 +15,11 @@ import (
 // carries them out when it comes to them. Others pass over them.
 
 // rides says whether a read is of a kind that may go with writes: it names its keys, and
-// nobody need know of it but the client.
+// nobody need know of it but the client. One that is remembered for his cache (item.tracked) does not go.
 func (s *session) rides(e *entry) bool {
 	spec := e.spec
 	return (spec.First > 0 || e.movable != nil) && !spec.Is(command.Write) && !spec.Is(command.Module) &&
-		len(s.tx.known) == 0 && s.tracker.Load() == nil && s.server.events.chosen()&redis.EventMiss == 0
+		len(s.tx.known) == 0 && s.server.events.chosen()&redis.EventMiss == 0
 }
 
 // Whether a read is short is found out by running it on the state as it is before the writes.
@@ -72,7 +72,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 			return false
 		}
 	}
-	if d.bytes > lightCalls || !d.s.rides(e) {
+	if d.bytes > lightCalls || it.tracked || !d.s.rides(e) {
 		return false
 	}
 	tx.Forget()
@@ -146,14 +146,14 @@ func (s *session) rideTransaction(e *entry, args [][]byte) bool {
 // go with writes by themselves.
 func (s *session) transactionRides() bool {
 	tx := &s.tx
-	if !tx.open || tx.spoilt || len(tx.known) > 0 || s.tracker.Load() != nil {
+	if !tx.open || tx.spoilt || len(tx.known) > 0 {
 		return false
 	}
 	writes := false
 	for i := range tx.queue {
 		it := &tx.queue[i]
 		write := it.writes()
-		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
+		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && (s.tracks() || !s.rides(it.entry)) {
 			return false
 		}
 		writes = writes || write

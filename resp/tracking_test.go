@@ -155,9 +155,11 @@ func TestNobodyKeepsAStaleValue(t *testing.T) {
 	}
 	var writers, readers sync.WaitGroup
 	stop := make(chan struct{})
-	caches := make([]*localCache, 3)
-	for i, srv := range servers {
-		caches[i] = newLocalCache(t, srv.Addr())
+	caches := make([]*localCache, 2*len(servers))
+	for i := range caches {
+		srv := servers[i/2]
+		caches[i] = newLocalCache(t, srv.Addr(), []string{"", "BCAST"}[i%2])
+		caches[i].writes = i >= 2
 		readers.Go(func() {
 			for n := i; ; n++ {
 				select {
@@ -186,7 +188,7 @@ func TestNobodyKeepsAStaleValue(t *testing.T) {
 			want[key] = truth.do("GET", key)
 		}
 		// What is on its way comes within moments; what was forgotten never.
-		waitFor(t, fmt.Sprint("the cache of node ", i, " to be true"), func() bool {
+		waitFor(t, fmt.Sprint("cache ", i, " to be true"), func() bool {
 			c.sync()
 			for key, value := range c.values {
 				if value != want[key] {
@@ -205,13 +207,14 @@ type localCache struct {
 	conn   net.Conn
 	r      *bufio.Reader
 	values map[string]string
+	writes bool // another key behind each read, in the same pipeline
 }
 
-func newLocalCache(t *testing.T, addr net.Addr) *localCache {
+func newLocalCache(t *testing.T, addr net.Addr, mode string) *localCache {
 	c := dial(t, addr)
 	c.do("HELLO", "3")
-	c.want("+OK", "CLIENT", "TRACKING", "ON")
-	return &localCache{t, c.conn, c.r, map[string]string{}}
+	c.want("+OK", strings.Fields("CLIENT TRACKING ON "+mode)...)
+	return &localCache{t: t, conn: c.conn, r: c.r, values: map[string]string{}}
 }
 
 // reply gives the next reply, and takes in what is told before it.
@@ -243,6 +246,9 @@ func (c *localCache) get(keys ...string) {
 		if _, ok := c.values[key]; !ok {
 			missing = append(missing, key)
 			b.WriteString(frame("GET", key))
+			if c.writes {
+				b.WriteString(frame("INCR", "misses"))
+			}
 		}
 	}
 	if len(missing) == 0 {
@@ -253,7 +259,9 @@ func (c *localCache) get(keys ...string) {
 		c.t.Error(err)
 	}
 	for _, key := range missing {
-		c.values[key] = c.reply()
+		if c.values[key] = c.reply(); c.writes {
+			c.reply()
+		}
 	}
 }
 

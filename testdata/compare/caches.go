@@ -85,6 +85,7 @@ func allFollowed() (all []followed) {
 	}{
 		{"`GET` by who does not cache", "OFF", 2, get},
 		{"`GET` by caches", "ON", 2, get},
+		{"`SET` and `GET` in turn by caches that do not opt in to it", "ON OPTIN", 3, func(key string) []byte { return append(set(key), get(key)...) }},
 		{"transactions of `PTTL` and `GET` by caches that opt in", "ON OPTIN", 8, timed},
 	} {
 		for _, n := range []int{1, longest} {

@@ -340,7 +340,7 @@ func clientUnblock(s *session, args [][]byte) (command.Reply, error) {
 func clientNoEvict(s *session, args [][]byte) (command.Reply, error) {
 	reply, err := clientOnOff(s, args)
 	if err == nil {
-		s.noEvict.Store(strings.EqualFold(string(args[2]), "ON"))
+		s.guard.out.noEvict.Store(strings.EqualFold(string(args[2]), "ON"))
 	}
 	return reply, err
 }

@@ -14,6 +14,10 @@ type hearers []*outbox
 
 // give puts a frame into an outbox. A large one goes on its way at once.
 func (t *hearers) give(o *outbox, frame []byte, hard int) error {
+	if o.crowdedOut() {
+		o.drop(errCrowdedOut)
+		return errCrowdedOut
+	}
 	if len(frame) >= heldBytes {
 		if cap(frame) <= pooledBuffer {
 			frame = append(getBuffer(), frame...) // outboxes recycle them

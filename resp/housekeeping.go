@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -11,11 +13,12 @@ const housePeriod = time.Second
 // backlog counts the bytes that all outboxes keep, and calls for eviction
 // when they become too many.
 type backlog struct {
-	bytes atomic.Int64
-	came  atomic.Int64  // of long commands, since they last called for a look
-	names atomic.Int64  // that all connections wait for: names.go
-	limit *atomic.Int64 // 0: any
-	over  chan struct{} // capacity 1
+	bytes   atomic.Int64
+	came    atomic.Int64  // of long commands, since they last called for a look
+	names   atomic.Int64  // that all connections wait for: names.go
+	clients atomic.Int64  // those that have ended count until they have given all back
+	limit   *atomic.Int64 // 0: any
+	over    chan struct{} // capacity 1
 }
 
 func newBacklog(limit *atomic.Int64) *backlog {
@@ -35,6 +38,15 @@ func (b *backlog) comes(n int64) {
 		b.came.Store(0)
 		b.tell()
 	}
+}
+
+// share is what each connection has of the limit.
+func (b *backlog) share() int64 { return b.limit.Load() / max(b.clients.Load(), 1) }
+
+// overrun says whether the housekeeper has not kept up: there is a quarter more than the limit.
+func (b *backlog) overrun() bool {
+	limit := b.limit.Load()
+	return limit > 0 && b.bytes.Load()-limit > limit/4
 }
 
 // tell makes the housekeeper look now.
@@ -125,28 +137,25 @@ func (s *Server) evict() {
 	if limit <= 0 {
 		return
 	}
+	type user struct {
+		*session
+		bytes int64
+	}
+	var users []user
 	total := int64(0)
-	used := map[*session]int64{}
 	for _, c := range s.connected() {
 		n := c.memory()
-		total += n
-		if !c.noEvict.Load() {
-			used[c] = n
+		if total += n; !c.guard.out.noEvict.Load() {
+			users = append(users, user{c, n})
 		}
 	}
-	for total > limit {
-		var most *session
-		for c, n := range used {
-			if most == nil || n > used[most] || n == used[most] && c.id > most.id {
-				most = c
-			}
-		}
-		if most == nil {
-			return
-		}
-		total -= used[most]
-		delete(used, most)
-		most.evict()
+	if total <= limit {
+		return
+	}
+	slices.SortFunc(users, func(a, b user) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(b.id, a.id)) })
+	for ; total > limit && len(users) > 0; users = users[1:] {
+		total -= users[0].bytes
+		users[0].evict()
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *session) mayKeep(kind *atomic.Int64, bytes int64) bool {
 	all, before := s.server.backlog, kind.Load()
 	s.keeps(kind, before+bytes)
 	limit := all.limit.Load()
-	if limit <= 0 || all.names.Load() <= limit || s.names.bytes() <= s.server.shareOf(limit) || s.noEvict.Load() {
+	if limit <= 0 || all.names.Load() <= limit || s.names.bytes() <= all.share() || s.guard.out.noEvict.Load() {
 		all.comes(bytes)
 		return true
 	}
@@ -36,13 +36,6 @@ func (s *session) mayKeep(kind *atomic.Int64, bytes int64) bool {
 	s.keeps(kind, before)
 	s.end()
 	return false
-}
-
-// shareOf is what each connection has of so many bytes. Those that have ended count until they have given all back.
-func (s *Server) shareOf(bytes int64) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return bytes / int64(len(s.sessions))
 }
 
 // keeps tells what a kind of the connection's names takes now, which is no more than was asked for.

@@ -13,6 +13,7 @@ import (
 
 var (
 	errOutputLimit = errors.New("client does not read its replies")
+	errCrowdedOut  = errors.New("all clients together let too many messages wait")
 	errConnClosed  = errors.New("connection is closed")
 )
 
@@ -38,6 +39,7 @@ type outbox struct {
 	timeout time.Duration
 	written *atomic.Int64 // bytes, over all connections
 	all     *backlog
+	noEvict atomic.Bool // the client has asked not to be ended for what all use
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -267,6 +269,12 @@ func (o *outbox) awaitRoom(limit int) error {
 		return errConnClosed
 	}
 	return o.err
+}
+
+// crowdedOut says whether the client is to go instead of being given a message. Who publishes does not wait, and
+// fills the outboxes of thousands faster than the housekeeper ends them.
+func (o *outbox) crowdedOut() bool {
+	return o.all.overrun() && !o.noEvict.Load() && int64(o.memory()) > o.all.share()
 }
 
 // failed says why nothing is written any more; nil while there is no reason.

@@ -311,6 +311,7 @@ func (s *Server) admit(conn net.Conn) *guardConn {
 // welcome makes the session of a new connection.
 func (s *Server) welcome(conn redcon.Conn) bool {
 	s.conns.Add(1)
+	s.backlog.clients.Add(1)
 	guard := conn.NetConn().(*guardConn)
 	c := newSession(s, guard, s.lastID.Add(1))
 	conn.SetContext(c)
@@ -339,6 +340,10 @@ func (s *Server) goodbye(conn redcon.Conn, _ error) {
 // forget ends what is left of a connection.
 func (s *Server) forget(c *session) {
 	defer s.conns.Done()
+	defer s.backlog.clients.Add(-1)
+	if errors.Is(c.guard.out.failed(), errCrowdedOut) {
+		c.evict() // which counts it, and says so
+	}
 	c.guard.leaveGate()
 	c.guard.endBatch()
 	c.stopListening()

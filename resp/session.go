@@ -61,7 +61,6 @@ type session struct {
 	busyAt     atomic.Int64 // likewise: when endIdle last found it busy
 	serving    atomic.Bool  // commands are being carried out
 	monitoring atomic.Bool
-	noEvict    atomic.Bool
 	slowSince  atomic.Int64 // ms since 1970 since when more than the soft limit waits; 0: it does not
 	txBytes    atomic.Int64 // that MULTI and WATCH keep
 	names      names

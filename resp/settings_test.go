@@ -95,6 +95,56 @@ func TestClientsAreEvicted(t *testing.T) {
 	}
 }
 
+// Subscribers do not read, and the housekeeper does not come. What waits for them stays near the limit
+// all the same. Who has asked to stay stays, and so does who has little waiting.
+func TestAFloodOfMessagesEvictsByItself(t *testing.T) {
+	t.Parallel()
+	const limit, crowd, size = 8 << 20, 20, 30 << 10
+	store := &heldUpKeeper{fakeStore: newFakeStore(), came: make(chan struct{}, 1), until: t.Context().Done()}
+	srv := startServer(t, Config{ClientMemory: limit}, store)
+	publisher, protected, modest := dial(t, srv.Addr()), dialNarrow(t, srv.Addr()), dial(t, srv.Addr())
+	protected.want("+OK", "CLIENT", "NO-EVICT", "ON")
+	protected.do("SUBSCRIBE", "flood")
+	modest.do("SUBSCRIBE", "trickle")
+	for range crowd {
+		dialNarrow(t, srv.Addr()).do("SUBSCRIBE", "flood")
+	}
+	store.holds.Store(true)
+	<-store.came
+	const messages = limit / size * 3 / 4
+	for range messages {
+		publisher.do("PUBLISH", "flood", strings.Repeat("m", size))
+		publisher.want(":1", "PUBLISH", "trickle", "m")
+		if waits := srv.backlog.bytes.Load(); waits > limit*5/4+crowd*size {
+			t.Fatalf("%d KB wait", waits>>10)
+		}
+	}
+	waitFor(t, "those who have gone to be counted", func() bool {
+		gone := crowd + 1 - srv.pubsub.count(byChannel, []byte("flood"))
+		return gone > crowd/2 && srv.Stats().Evicted.Load() == gone
+	})
+	for range messages {
+		protected.read()
+		modest.read()
+	}
+}
+
+// heldUpKeeper holds the housekeeper up when he asks whether the node is stale.
+type heldUpKeeper struct {
+	*fakeStore
+	holds atomic.Bool
+	came  chan struct{}
+	until <-chan struct{}
+}
+
+func (s *heldUpKeeper) Stale() bool {
+	if s.holds.Load() {
+		nudge(s.came)
+		<-s.until
+	}
+	return false
+}
+
 // Clients that send much and never all of it are evicted too, before they have
 // given a password.
 func TestIncompleteCommandsAreEvicted(t *testing.T) {

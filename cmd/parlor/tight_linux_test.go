@@ -213,6 +213,7 @@ func tightLoads() []tightLoad {
 		{name: "short messages to subscribers who do not read", clients: 5, pipeline: 1, before: deafSubscribers, command: func(client, _ int) []string {
 			return []string{"PUBLISH", strconv.Itoa(client), "hello"}
 		}},
+		{name: "messages of 30 KB to a crowd that does not read", clients: 50, pipeline: 4, before: deafFollowers(1000, "SUBSCRIBE news"), command: always("PUBLISH", "news", mb[:30<<10])},
 		{name: "values of 500 KB beside listeners to their events", clients: 20, pipeline: 1, command: set(20, mb[:500<<10]),
 			before: deafFollowers(5000, "CONFIG SET notify-keyspace-events EA", "SUBSCRIBE __keyevent@0__:set")},
 		{name: "keys of 1 KB beside caches that do not read", clients: 50, pipeline: 16, before: deafFollowers(1000, "HELLO 3", "CLIENT TRACKING ON BCAST"),

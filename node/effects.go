@@ -17,14 +17,19 @@ type effects struct {
 	wg     sync.WaitGroup
 }
 
-// effectsBacklog is how many bytes may wait for a follower, besides his largest entry.
-const effectsBacklog = 64 << 20
+const (
+	// effectsBacklog is how many bytes may wait for a follower, besides his largest entry.
+	effectsBacklog = 64 << 20
+	// effectsRound is of how many entries he is told in a row at most.
+	effectsRound = 16
+)
 
 type effectsFollower struct {
-	fn   func(index uint64, effects []command.Effect)
-	lag  time.Duration
-	wake chan struct{} // capacity 1
-	stop chan struct{}
+	fn    func(index uint64, effects []command.Effect)
+	after func()
+	lag   time.Duration
+	wake  chan struct{} // capacity 1
+	stop  chan struct{}
 
 	mu      sync.Mutex
 	queue   []entryEffects
@@ -46,9 +51,10 @@ func newEffects() *effects { return &effects{all: map[*effectsFollower]struct{}{
 // goroutine of its own, until cancel is called. effects is nil if that is not
 // known: anything may have happened. So it is once fn is behind by more than lag,
 // or by more than 64 MiB and an entry. What a read that begins after Effects
-// has returned does not see is told. cancel does not wait for a call that is under way.
-func (n *Node) Effects(lag time.Duration, fn func(index uint64, effects []command.Effect)) (cancel func()) {
-	f := &effectsFollower{fn: fn, lag: lag, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+// has returned does not see is told. after is called behind fn, on the same goroutine: once for
+// a few entries, if they have waited together. cancel does not wait for a call that is under way.
+func (n *Node) Effects(lag time.Duration, fn func(index uint64, effects []command.Effect), after func()) (cancel func()) {
+	f := &effectsFollower{fn: fn, after: after, lag: lag, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	e := n.effects
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -154,8 +160,23 @@ func (f *effectsFollower) run() {
 		case <-f.stop:
 			return
 		}
-		for x, ok := f.next(); ok; x, ok = f.next() {
-			f.fn(x.index, x.effects)
+		for f.round() {
 		}
 	}
+}
+
+// round tells of some entries, and says whether there were any.
+func (f *effectsFollower) round() (told bool) {
+	for range effectsRound {
+		x, ok := f.next()
+		if !ok {
+			break
+		}
+		f.fn(x.index, x.effects)
+		told = true
+	}
+	if told {
+		f.after()
+	}
+	return told
 }

@@ -27,13 +27,14 @@ func TestAFollowerOfEffectsFallsBehind(t *testing.T) {
 		name      string
 		megabytes []int // of the entries from the second on
 		busy      time.Duration
-		told      string
+		told      string // |: a round is over
 	}{
-		{"a little", []int{30, 30, 30}, lag, "1 2 3 4 5"},
-		{"one large entry", []int{1, 500, 1}, 0, "1 2 3 4 5"},
-		{"too much", []int{40, 40, 40, 1}, 0, "1 4:anything 5 6"},
-		{"for too long", []int{1, 1}, lag + 1, "1 3:anything 4"},
-		{"for long, while nothing changes", []int{0, 0}, lag + 1, "1 2 3 4"},
+		{"a little", []int{30, 30, 30}, lag, "1 2 3 4 | 5 |"},
+		{"one large entry", []int{1, 500, 1}, 0, "1 2 3 4 | 5 |"},
+		{"too much", []int{40, 40, 40, 1}, 0, "1 4:anything 5 | 6 |"},
+		{"for too long", []int{1, 1}, lag + 1, "1 3:anything | 4 |"},
+		{"for long, while nothing changes", []int{0, 0}, lag + 1, "1 2 3 | 4 |"},
+		{"many", make([]int, 17), 0, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 | 17 18 | 19 |"},
 	} {
 		t.Run(story.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -47,7 +48,7 @@ func TestAFollowerOfEffectsFallsBehind(t *testing.T) {
 					if told = append(told, fmt.Sprint(index)); effects == nil {
 						told[len(told)-1] += ":anything"
 					}
-				})
+				}, func() { told = append(told, "|") })
 				index := uint64(0)
 				carryOut := func(megabytes int) {
 					index++

@@ -280,12 +280,15 @@ func (f *fakeStore) Watch(fn func([]string)) (cancel func()) {
 	}
 }
 
-func (f *fakeStore) Effects(_ time.Duration, fn func(uint64, []command.Effect)) (cancel func()) {
+func (f *fakeStore) Effects(_ time.Duration, fn func(uint64, []command.Effect), after func()) (cancel func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.followed++
 	id := f.followed
-	f.follows[id] = fn
+	f.follows[id] = func(index uint64, effects []command.Effect) {
+		fn(index, effects)
+		after()
+	}
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()

@@ -50,7 +50,11 @@ func (k *keyEvents) choose(classes redis.EventClass) {
 	if classes&(redis.EventKeyspace|redis.EventKeyevent) == 0 || classes&^(redis.EventKeyspace|redis.EventKeyevent) == 0 {
 		k.stopLocked()
 	} else if k.unfollow == nil {
-		k.unfollow = k.server.store.Effects(eventsLag, k.happened)
+		var told hearers
+		k.unfollow = k.server.store.Effects(eventsLag, func(index uint64, effects []command.Effect) {
+			k.happened(effects, &told)
+			k.progress.reach(index)
+		}, told.flush)
 		k.progress.start(k.server.store.Visible())
 	}
 }
@@ -70,18 +74,15 @@ func (k *keyEvents) stopLocked() {
 }
 
 // happened hears what an entry of the log did; nil: nobody knows.
-func (k *keyEvents) happened(index uint64, effects []command.Effect) {
-	defer k.progress.reach(index)
+func (k *keyEvents) happened(effects []command.Effect, told *hearers) {
 	if effects == nil {
 		k.unknown()
 		return
 	}
 	classes := k.chosen()
-	var t hearers
-	defer t.flush()
 	for i := range effects {
 		for _, e := range redis.Events(&effects[i]) {
-			k.publish(classes, e, &t)
+			k.publish(classes, e, told)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // muteStore never comes to tell what its entries did.
 type muteStore struct{ *fakeStore }
 
-func (muteStore) Effects(time.Duration, func(uint64, []command.Effect)) (cancel func()) {
+func (muteStore) Effects(time.Duration, func(uint64, []command.Effect), func()) (cancel func()) {
 	return func() {}
 }
 

@@ -55,8 +55,9 @@ type Store interface {
 	// Effects calls fn with what each entry of the log did to keys, in order,
 	// on a goroutine of its own. effects is nil if that is not known, as after
 	// more than lag: anything may have happened. What a read that begins after
-	// Effects has returned does not see is told.
-	Effects(lag time.Duration, fn func(index uint64, effects []command.Effect)) (cancel func())
+	// Effects has returned does not see is told. after is called behind fn, on the
+	// same goroutine: once for a few entries, if they have waited together.
+	Effects(lag time.Duration, fn func(index uint64, effects []command.Effect), after func()) (cancel func())
 	// Visible is the index of the last entry of the log that View and Walk show
 	// from now on.
 	Visible() uint64

@@ -49,6 +49,7 @@ type tracking struct {
 	prefixes prefixIndex[*tracker]
 	waits    int     // of all trackers
 	told     hearers // see unlock
+	heard    uint64  // index of the last entry that changed was told of
 	unfollow func()
 
 	deaf int // so many times in a row nobody led the group; the housekeeper's
@@ -110,7 +111,7 @@ func (t *tracking) begin(x *tracker, mode trackMode, prefixes []string) {
 	}
 	x.prefixes = sortedKeys(all)
 	if t.unfollow == nil {
-		t.unfollow = t.server.store.Effects(cachesLag, t.changed)
+		t.unfollow = t.server.store.Effects(cachesLag, t.changed, t.flush)
 		t.progress.start(t.server.store.Visible())
 	}
 }
@@ -184,11 +185,11 @@ func (t *tracking) trim() {
 	t.evict()
 }
 
-// changed hears what an entry of the log did.
+// changed hears what an entry of the log did. What it tells goes out with flush.
 func (t *tracking) changed(index uint64, effects []command.Effect) {
-	defer t.progress.reach(index)
 	t.mu.Lock()
-	defer t.unlock()
+	defer t.mu.Unlock()
+	t.heard = index
 	if effects == nil {
 		t.tellEverything()
 		return
@@ -217,6 +218,14 @@ func (t *tracking) changed(index uint64, effects []command.Effect) {
 			t.tell(x, broadcast[prefix])
 		}
 	}
+}
+
+// flush sends what changed has told, and lets the writers have their answers.
+func (t *tracking) flush() {
+	t.mu.Lock()
+	heard := t.heard
+	t.unlock()
+	t.progress.reach(heard)
 }
 
 // invalidate tells those who have read a key before an entry changed it. Who

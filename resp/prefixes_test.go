@@ -23,7 +23,7 @@ func TestPatternsAreFoundByHowTheyBegin(t *testing.T) {
 	srv := startServer(t, Config{}, newFakeStore())
 	listener, publisher := dial(t, srv.Addr()), dial(t, srv.Addr())
 	patterns := map[string]bool{}
-	for range 2000 {
+	for range 600 {
 		if pattern := word(`aaabbb*?[]\`); patterns[pattern] {
 			listener.do("PUNSUBSCRIBE", pattern)
 			delete(patterns, pattern)

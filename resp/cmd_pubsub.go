@@ -132,7 +132,7 @@ func (s *session) listen(kind audience, word string, names [][]byte) error {
 	if int(c.counts[kind].Load())+len(names) > maxSubscriptions {
 		return errTooManySubs
 	}
-	if !s.mayKeep(&s.names.channels, namesBytes(names)) {
+	if !s.mayKeep(&s.names.channels, subscriptionBytes(kind, names...)) {
 		return nil
 	}
 	s.pushReplies()

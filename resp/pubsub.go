@@ -5,7 +5,6 @@ import (
 	"iter"
 	"maps"
 	"sort"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,13 +88,8 @@ func newPubsub(live *settings, dropped *atomic.Int64) *pubsub {
 	return p
 }
 
-// literalStart is what comes before the first special character of a pattern.
-func literalStart(pattern string) string {
-	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
-		return pattern[:i]
-	}
-	return pattern
-}
+// literalStart is what all channels that match a pattern begin with.
+func literalStart(pattern string) string { return string(redis.LiteralPrefix([]byte(pattern))) }
 
 // patternsFor gives those that may match a channel, and who hears each. The caller holds mu.
 func (p *pubsub) patternsFor(channel []byte) iter.Seq2[string, map[*subscriber]struct{}] {
@@ -258,12 +252,12 @@ func (p *pubsub) forget(c *subscriber, kind audience, name string) {
 	}
 }
 
-// subscriptionBytes is how much memory one takes, roughly. A pattern is in two tables.
-func subscriptionBytes(kind audience, name string) int64 {
+// subscriptionBytes is how much memory some take, roughly. A pattern is in two tables.
+func subscriptionBytes[Name string | []byte](kind audience, names ...Name) int64 {
 	if kind == byPattern {
-		return int64(len(name) + 2*nameOverhead)
+		return 2 * namesBytes(names)
 	}
-	return int64(len(name) + nameOverhead)
+	return namesBytes(names)
 }
 
 // confirm appends what a subscriber is told of a change.

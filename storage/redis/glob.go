@@ -77,8 +77,8 @@ func globClass(c byte, pattern []byte, p int) (next int, ok bool) {
 	return p, ok != not
 }
 
-// literalPrefix gives what everything that matches a pattern begins with.
-func literalPrefix(pattern []byte) (prefix []byte) {
+// LiteralPrefix gives what everything that matches a pattern begins with.
+func LiteralPrefix(pattern []byte) (prefix []byte) {
 	for p := 0; p < len(pattern) && pattern[p] != '*' && pattern[p] != '?' && pattern[p] != '['; p++ {
 		if pattern[p] == '\\' && p+1 < len(pattern) {
 			p++

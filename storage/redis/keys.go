@@ -229,7 +229,7 @@ func randomkey(c *command.Call, _ [][]byte) (command.Reply, error) {
 
 func keysMatching(c *command.Call, args [][]byte) (command.Reply, error) {
 	var out command.Pack
-	c.EachKey(literalPrefix(args[1]), func(key []byte, _ keyspace.Type) bool {
+	c.EachKey(LiteralPrefix(args[1]), func(key []byte, _ keyspace.Type) bool {
 		if listed(key, args[1]) && matches(c, key, args[1]) {
 			out.Bulk(key)
 		}

@@ -397,3 +397,10 @@ func serve(t testing.TB, srv *Server) *Server {
 	})
 	return srv
 }
+
+// failReads says what ReadIndex answers from now on.
+func (f *fakeStore) failReads(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.readErr = err
+}

@@ -261,9 +261,7 @@ func TestReadsThatWaitForTheGroup(t *testing.T) {
 		store.mu.Lock()
 		asked := store.caughtUp
 		store.mu.Unlock()
-		store.fakeStore.mu.Lock()
-		store.readErr = command.ErrUnconfirmed
-		store.fakeStore.mu.Unlock()
+		store.failReads(command.ErrUnconfirmed)
 		if want := map[bool]int{false: 20, true: 0}[busy]; asked != want {
 			t.Errorf("waited %d times, want %d", asked, want)
 		}

@@ -327,17 +327,12 @@ func TestAWatchDuringAnElectionHoldsForAClientWhoIgnoresItsError(t *testing.T) {
 	store := newFakeStore()
 	srv := startServer(t, Config{}, store)
 	c, other := dial(t, srv.Addr()), dial(t, srv.Addr())
-	failReads := func(err error) {
-		store.mu.Lock()
-		defer store.mu.Unlock()
-		store.readErr = err
-	}
 	for changed, want := range map[string]string{"balance": `"other"`, "another key": `"own"`} {
-		failReads(command.ErrNoLeader)
+		store.failReads(command.ErrNoLeader)
 		if got := c.do("WATCH", "balance"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
 			t.Fatalf("WATCH answers %s", got)
 		}
-		failReads(nil)
+		store.failReads(nil)
 		c.do("GET", "balance")
 		other.do("SET", changed, "other")
 		c.do("MULTI")
@@ -351,16 +346,18 @@ func TestAWatchDuringAnElectionHoldsForAClientWhoIgnoresItsError(t *testing.T) {
 
 func TestAWatchThatHasGivenUpOnALongWriteDoesNotWaitForIt(t *testing.T) {
 	store := newFakeStore()
-	store.readErr = command.ErrUnconfirmed
 	c := dial(t, startServer(t, Config{HeldUp: func() string { return "it is at GRIND" }}, store).Addr())
+	store.failReads(command.ErrUnconfirmed)
 	if got := c.do("WATCH", "balance"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
 		t.Fatalf("WATCH answers %s", got)
 	}
+	store.failReads(nil)
 	c.do("MULTI")
 	c.do("SET", "balance", "own")
-	if got := c.do("EXEC"); strings.Contains(got, "OK") {
+	if got := c.do("EXEC"); got != "nil-array" {
 		t.Errorf("the key could not be looked at, and EXEC answers %s", got)
 	}
+	c.want("nil", "GET", "balance")
 }
 
 // A client learns whether its write may have happened.
@@ -377,9 +374,9 @@ func TestErrorsOfTheGroup(t *testing.T) {
 		{errors.New("disk on fire"), "-ERR disk on fire"},
 	} {
 		store := newFakeStore()
-		store.proposeErr, store.readErr = tc.err, tc.err
-		srv := startServer(t, Config{}, store)
-		c := dial(t, srv.Addr())
+		store.proposeErr = tc.err
+		c := dial(t, startServer(t, Config{}, store).Addr())
+		store.failReads(tc.err) // not before the start: writes would not be sent by a server that doubts its users
 		for _, args := range [][]string{{"SET", "k", "v"}, {"GET", "k"}, {"WATCH", "k"}, {"DBSIZE"}, {"HGETALL", "k"}} {
 			if got := c.do(args...); !strings.HasPrefix(got, tc.want) {
 				t.Errorf("%s answers %s, want %s…", args, got, tc.want)

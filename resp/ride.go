@@ -146,7 +146,7 @@ func (s *session) rideTransaction(e *entry, args [][]byte) bool {
 // go with writes by themselves.
 func (s *session) transactionRides() bool {
 	tx := &s.tx
-	if !tx.open || tx.spoilt || len(tx.known) > 0 {
+	if !tx.open || tx.spoilt || tx.stale || len(tx.known) > 0 {
 		return false
 	}
 	writes := false

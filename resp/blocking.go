@@ -200,7 +200,8 @@ func (s *session) await(b blockedCall) command.Reply {
 	case <-soon.C:
 	}
 
-	s.pushReplies() // what was answered before must not wait with this command
+	s.pushReplies()       // what was answered before must not wait with this command
+	s.run.current = false // and what stands behind it is to see what happens meanwhile
 	s.depart()
 	s.sendInvalidations()
 	defer s.holdInvalidations()

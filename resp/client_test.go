@@ -60,6 +60,20 @@ func (c *testClient) do(args ...string) string {
 	return c.read()
 }
 
+// pipeline sends commands at once, and gives as many replies. They are separated by ", ", their arguments by spaces.
+func (c *testClient) pipeline(lines string) (replies []string) {
+	c.t.Helper()
+	var all strings.Builder
+	for line := range strings.SplitSeq(lines, ", ") {
+		all.WriteString(frame(strings.Fields(line)...))
+	}
+	c.write(all.String())
+	for range strings.SplitSeq(lines, ", ") {
+		replies = append(replies, c.read())
+	}
+	return replies
+}
+
 // want fails the test unless the reply to a command is as told.
 func (c *testClient) want(reply string, args ...string) {
 	c.t.Helper()

@@ -47,17 +47,7 @@ func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
 	play := func(lines, wantReplies, wantRequests string) {
 		t.Helper()
 		store.proposals = nil
-		var pipeline string
-		var replies []string
-		for line := range strings.SplitSeq(lines, ", ") {
-			pipeline += frame(strings.Fields(line)...)
-		}
-		c.write(pipeline)
-		for range strings.SplitSeq(lines, ", ") {
-			if r := c.read(); r != "+QUEUED" {
-				replies = append(replies, r)
-			}
-		}
+		replies := slices.DeleteFunc(c.pipeline(lines), func(r string) bool { return r == "+QUEUED" })
 		var sizes [][]int
 		for _, p := range store.proposals {
 			var commands []int
@@ -107,14 +97,9 @@ func TestHowFarReadsGoWithWrites(t *testing.T) {
 		{many(viewReads+1, "GET n") + "INCR n, " + many(viewReads+1, "GET n") + "INCR n, GET n", fmt.Sprintf("[%d]", viewReads+3)},
 	} {
 		store.proposals = nil
-		lines, pipeline := strings.Split(tc.lines, ", "), ""
-		for _, line := range lines {
-			pipeline += frame(strings.Fields(line)...)
-		}
-		c.write(pipeline)
-		for _, line := range lines {
-			if reply := c.read(); reply[0] == '-' {
-				t.Errorf("%s is answered %s", line, reply)
+		for i, reply := range c.pipeline(tc.lines) {
+			if reply[0] == '-' {
+				t.Errorf("%.200s: command %d is answered %s", tc.lines, i, reply)
 			}
 		}
 		var parts []int
@@ -173,6 +158,27 @@ func TestReadsShareOneReadIndex(t *testing.T) {
 	c.want("nil", "GET", "k")
 	if store.readIndexes != before+1 {
 		t.Error("a read after READWRITE did not ask the group")
+	}
+}
+
+// What stands between the reads of a pipeline does not have the group asked again, unless it has waited.
+func TestAPipelineAsksTheGroupOnce(t *testing.T) {
+	store := newFakeStore()
+	store.follower = true
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	for lines, want := range map[string]int{
+		"MULTI, PTTL a, GET a, EXEC, MULTI, PTTL b, GET b, EXEC, GET c": 1,
+		"GET a, PING, GET b, TIME, WATCH c, GET c, UNWATCH, DBSIZE":     1,
+		"READONLY, GET a, READWRITE, GET a, PING, GET a":                1,
+		"GET a, BLPOP queue 0.001, GET a":                               2,
+	} {
+		for range 2 { // the answer does not hold for the next one
+			before := store.readIndexes
+			c.pipeline(lines)
+			if asked := store.readIndexes - before; asked != want {
+				t.Errorf("%s: the group was asked %d times, want %d", lines, asked, want)
+			}
+		}
 	}
 }
 

@@ -27,9 +27,9 @@ type run struct {
 	reads bool // there are reads
 	items []item
 	// current says that a read of this batch needs no ReadIndex: this node has
-	// said that its state holds everything, or a write of the batch was applied
-	// here, and whatever was committed before the batch arrived stands before
-	// that write in the log.
+	// said that its state holds everything, the group was asked since the batch
+	// arrived, or a write of it was applied here, and whatever was committed before
+	// the batch arrived stands before that write in the log.
 	current bool
 	began   time.Duration // by the stopwatch, when the writes were sent
 	vain    int           // the last so many times writes changed nothing; at most tryAfter
@@ -281,7 +281,10 @@ func nextReply(res command.Result, write bool) (reply command.Reply, others []co
 
 // read runs reads on this node, up to date with the group.
 func (r *run) read(items []item) {
-	if err := r.catchUp(items); err != nil {
+	if !needsStore(items) {
+		return
+	}
+	if err := r.s.catchUp(); err != nil {
 		failReads(items, err)
 		return
 	}
@@ -325,18 +328,10 @@ func (r *run) readHere(items []item, patient bool) (all bool) {
 	return true
 }
 
-// catchUp makes sure that the reads see what was committed before them.
-func (r *run) catchUp(items []item) error {
-	if r.current || !needsStore(items) {
-		return nil
-	}
-	return r.s.catchUp()
-}
-
 // catchUp waits until this node's state holds all that was committed before
-// now, unless the client has asked for local reads.
+// the batch arrived, unless the client has asked for local reads.
 func (s *session) catchUp() error {
-	if s.localReads {
+	if s.localReads || s.run.current {
 		return nil
 	}
 	began := time.Now()
@@ -356,8 +351,9 @@ func (s *session) awaitGroup(catchUp func(context.Context) error) error {
 	err := catchUp(s.server.requests.context())
 	s.noteWait(began, err)
 	if err == nil && doubted {
-		return s.settleDoubt()
+		err = s.settleDoubt()
 	}
+	s.run.current = err == nil
 	return err
 }
 

@@ -398,10 +398,8 @@ func (s *session) execReads(tx *transaction) error {
 	if len(tx.watches) == 0 && !needsTx(tx.queue) {
 		return nil
 	}
-	if !s.run.current {
-		if err := s.catchUp(); err != nil {
-			return storeError(err, command.ErrUnconfirmed)
-		}
+	if err := s.catchUp(); err != nil {
+		return storeError(err, command.ErrUnconfirmed)
 	}
 	s.remember(tx.queue)
 	done := false

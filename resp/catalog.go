@@ -27,6 +27,8 @@ type entry struct {
 	subscribing bool
 	// brief says whether a call waits for nothing and is soon done. Nil: no.
 	brief func(s *session, args [][]byte) bool
+	// along commands concern only those behind them, and so need not wait for those before.
+	along bool
 	// noMulti commands are refused inside MULTI.
 	noMulti bool
 	// refusal is why the command never runs.
@@ -67,8 +69,8 @@ type local struct {
 	refusal   error
 	secret    bool
 	// see entry
-	subscribing, noMulti bool
-	brief                func(s *session, args [][]byte) bool
+	subscribing, along, noMulti bool
+	brief                       func(s *session, args [][]byte) bool
 }
 
 // catalog is all the commands that clients may name.
@@ -139,6 +141,7 @@ func newLocalEntry(l *local, container *entry) *entry {
 		subscribing: l.subscribing,
 		noMulti:     l.noMulti,
 		brief:       l.brief,
+		along:       l.along,
 	}
 	if container != nil {
 		e.lower = container.lower + "|" + e.lower

@@ -24,7 +24,7 @@ func trackingSubcommands(sub func(name string, arity int, since, summary string,
 			token("bcast", "BCAST"), token("optin", "OPTIN"), token("optout", "OPTOUT"), token("noloop", "NOLOOP")), run: clientTracking},
 		{spec: sub("CACHING", 3, "6.0.0", "Says whether the keys of the next command are tracked.",
 			command.Arg{Name: "mode", Type: "oneof", Args: []command.Arg{
-				{Name: "yes", Type: "pure-token", Token: "YES"}, {Name: "no", Type: "pure-token", Token: "NO"}}}), run: clientCaching},
+				{Name: "yes", Type: "pure-token", Token: "YES"}, {Name: "no", Type: "pure-token", Token: "NO"}}}), run: clientCaching, along: true},
 		{spec: sub("GETREDIR", 2, "6.0.0", "Answers which connection is told instead of this one: 0 none, -1 there is no tracking."),
 			run: func(s *session, _ [][]byte) (command.Reply, error) { return command.Int(s.redirection()), nil }},
 		{spec: sub("TRACKINGINFO", 2, "6.2.0", "Answers how the connection tracks keys."), run: clientTrackingInfo},
@@ -296,7 +296,9 @@ func (s *session) rememberAt(items []item, visible uint64) {
 		return
 	}
 	for i := range items {
-		if it := &items[i]; isRemembered(*it) {
+		if it := &items[i]; it.tx != nil {
+			s.rememberAt(it.tx.queue, visible)
+		} else if isRemembered(*it) {
 			s.server.tracking.remember(x, it.entry.keys(it.args), visible)
 		}
 	}

@@ -47,10 +47,13 @@ func (s *session) dispatch(args [][]byte) {
 		s.reject(e, err)
 	case s.tx.open && !e.immediate:
 		s.queue(e, args)
-	case e.immediate && s.rideTransaction(e, args):
+	case e.along:
+		s.run.keep(s.runLocal(e, args))
+	case e.spec.Name == "EXEC" && s.transactionRides():
+		s.rideTransaction(e, args)
 	case e.local != nil:
 		s.run.flush()
-		s.runLocal(e, args)
+		s.emitAlone(s.runLocal(e, args))
 	default:
 		s.run.add(e, args)
 	}
@@ -117,7 +120,7 @@ func (s *session) reject(e *entry, err error) {
 }
 
 // runLocal carries out a command of the connection or the server.
-func (s *session) runLocal(e *entry, args [][]byte) {
+func (s *session) runLocal(e *entry, args [][]byte) command.Reply {
 	began := time.Now()
 	s.waited = 0
 	reply, err := e.local(s, args)
@@ -125,7 +128,7 @@ func (s *session) runLocal(e *entry, args [][]byte) {
 		reply = command.Fail(err)
 	}
 	s.note(e, args, max(time.Since(began)-s.waited, 0), reply)
-	s.emitAlone(reply)
+	return reply
 }
 
 // emitAlone emits the reply to a command that was carried out by itself.

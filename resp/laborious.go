@@ -27,12 +27,12 @@ func laborious(spec *command.Spec) bool {
 	return spec.Is(command.Copies) || !spec.Is(command.Write) && (!spec.Is(command.Fast) || spec.Is(command.Walks))
 }
 
-// eachLaborious calls fn with those of the items that are. Reads count in transactions only: others go into the log
+// eachLaborious calls fn with those of the items that are. Reads count in transactions that write: others go into the log
 // if they are short (ride.go).
 func eachLaborious(items []item, fn func(*item)) {
 	for i := range items {
 		switch it := &items[i]; {
-		case it.tx != nil:
+		case it.tx != nil && it.writes():
 			for _, it := range it.tx.sent {
 				if it.entry.laborious {
 					fn(it)

@@ -148,7 +148,7 @@ const (
 // all of one kind.
 func (s *session) way(batch [][][]byte) way {
 	srv := s.server
-	if !s.authenticated() || s.tx.open || s.replies != replyOn || s.tracker.Load() != nil || srv.paused.on.Load() {
+	if !s.authenticated() || s.tx.open || s.replies != replyOn || srv.paused.on.Load() {
 		return wayAny
 	}
 	all, apart := wayAny, false
@@ -196,6 +196,7 @@ func (s *session) start() step {
 	if _, work := s.run.labour(s.run.items); work > 0 || s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items, false) < len(s.run.items) {
 		return s.leave()
 	}
+	s.remember(s.run.items)
 	if s.run.seemVain(s.run.items) {
 		if !s.server.store.Current() {
 			return s.startWhenCurrent()

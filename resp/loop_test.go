@@ -181,7 +181,8 @@ func TestWaysToTheStore(t *testing.T) {
 		{"in a transaction", []string{"MULTI"}, frame("SET", "k", "v"), "+QUEUED", 0, 0, 0},
 		{"one that would wait", []string{"RPUSH l a"}, frame("BLPOP", "l", "0"), `["l" "a"]`, 1, 0, 1},
 		{"a read of many", []string{"RPUSH l a b"}, frame("LRANGE", "l", "0", "-1"), `["a" "b"]`, 0, 0, 1},
-		{"by who caches", []string{"CLIENT TRACKING on", "SET k v"}, frame("SET", "k", "w"), "+OK", 0, 1, 0},
+		{"a write of who caches", []string{"CLIENT TRACKING on"}, frame("SET", "k", "w") + frame("GET", "l"), "+OK nil", 1, 0, 0},
+		{"his read of what he has written", []string{"CLIENT TRACKING on"}, frame("SET", "k", "w") + frame("GET", "k"), `+OK "w"`, 0, 1, 0},
 		{"in RESP3", []string{"HELLO 3"}, frame("HGET", "h", "f"), "null", 0, 0, 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

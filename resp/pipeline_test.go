@@ -65,15 +65,20 @@ func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
 	// What may be long, or concerns the connection, goes by itself, and in its place.
 	play("INCR n, MULTI, INCR n, KEYS n, EXEC, MULTI, SELECT 1, INCR n, EXEC, MULTI, INCR n, EXEC",
 		`:7 +OK [:8 ["n"]] +OK [+OK :1] +OK [:2]`, "[[1] [2] [1] [1]]")
-	play("INCR n, MULTI, GET n, EXEC, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC",
-		`:3 +OK ["3"] +OK +OK +OK [:4]`, "[[1] [1]]")
-	// Of a client who caches, only the reads that have to be remembered part it.
+	play("INCR n, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC", `:3 +OK +OK +OK [:4]`, "[[1] [1]]")
+	// One that only reads goes between writes, if it is short.
+	play("MULTI, GET n, EXEC, INCR n, MULTI, GET n, TTL n, EXEC, INCR n, MULTI, GET n, EXEC, GET n, MULTI, GET n, EXEC",
+		`+OK ["4"] :5 +OK ["5" :-1] :6 +OK ["6"] "6" +OK ["6"]`, "[[1 2 1]]")
+	play("COPY n c, MULTI, GETRANGE c 0 0, EXEC, MULTI, GET n, EXEC, DEL c", `:1 +OK ["6"] +OK ["6"] :1`, "[[1] [1 1 1]]")
+	play("INCR n, SELECT 2, INCR n, GET n, SELECT 16, SELECT 1, GET n, INCR n", `:7 +OK :1 "1" -ERR DB index is out of range +OK "7" :8`, "[[1 3 1]]")
+	// Of a client who caches, only reads that are remembered part it: in a transaction that writes, and of what it has written.
 	const mixed, replies = "SET m 1, GET k, SET m 2, MULTI, DEL m, EXEC, MULTI, GET k, SET m 3, EXEC", "+OK nil +OK +OK [:1] +OK [nil +OK]"
 	play("CLIENT TRACKING ON OPTIN, "+mixed, "+OK "+replies, "[[2 1 1 2]]")
-	play("SET m 1, CLIENT CACHING YES, GET k, SET m 2, GET k, SET m 3", "+OK +OK nil +OK nil +OK", "[[1] [2 1]]")
+	play("SET m 1, CLIENT CACHING YES, MULTI, PTTL k, GET k, EXEC, SET m 2", "+OK +OK +OK [:-2 nil] +OK", "[[1 2 1]]")
+	play("SET m 1, GET m, SET m 2, CLIENT CACHING YES, GET m, SET l 3", `+OK "1" +OK +OK "2" +OK`, "[[2 1] [2]]")
 	play("CLIENT CACHING YES, MULTI, GET k, SET m 3, EXEC, SET m 4", "+OK +OK [nil +OK] +OK", "[[2] [1]]")
 	play("CLIENT TRACKING OFF, CLIENT TRACKING ON BCAST, "+mixed, "+OK +OK "+replies, "[[2 1 1 2]]")
-	play("CLIENT TRACKING OFF, CLIENT TRACKING ON, "+mixed, "+OK +OK "+replies, "[[1] [1 1] [2]]")
+	play("CLIENT TRACKING OFF, CLIENT TRACKING ON, "+mixed, "+OK +OK "+replies, "[[2 1 1] [2]]")
 }
 
 // Reads between writes go with them where they are short and will stay so. Whatever is
@@ -93,6 +98,7 @@ func TestHowFarReadsGoWithWrites(t *testing.T) {
 		{"INCR n, DBSIZE, INCR n, SORT long LIMIT 0 0, INCR n", "[1 1 1]"},
 		{"SUNIONSTORE t a b, SCARD t, INCR n, SMEMBERS t, INCR n, DEL a b, SMEMBERS t, INCR n", "[3 5]"},
 		{"INCR n, MULTI, INCR n, HGETALL h, EXEC, MULTI, INCR n, LRANGE long 0 -1, EXEC, INCR n", "[3 2 1]"},
+		{"INCR n, MULTI, HGETALL h, EXEC, INCR n, MULTI, LRANGE long 0 -1, EXEC, INCR n", "[3 1]"},
 		{"RENAME h g, MULTI, INCR n, HGETALL g, EXEC, RENAME g h", "[1 3]"},
 		{many(viewReads+1, "GET n") + "INCR n, " + many(viewReads+1, "GET n") + "INCR n, GET n", fmt.Sprintf("[%d]", viewReads+3)},
 	} {
@@ -392,6 +398,9 @@ func TestErrorsOfTheGroup(t *testing.T) {
 		c.do("SET", "k", "v")
 		if got := c.do("EXEC"); !strings.HasPrefix(got, tc.want) {
 			t.Errorf("EXEC answers %s, want %s…", got, tc.want)
+		}
+		if got := c.pipeline("SET k v, MULTI, GET k, EXEC, SET k w")[3]; strings.HasPrefix(got, "-UNKNOWN") || got[0] != '-' {
+			t.Errorf("a transaction that reads between such writes is answered %s", got)
 		}
 		if got := c.do("EXEC"); got != "-ERR EXEC without MULTI" {
 			t.Errorf("the failed transaction is still open: %s", got)

@@ -15,7 +15,7 @@ import (
 // carries them out when it comes to them. Others pass over them.
 
 // rides says whether a read is of a kind that may go with writes: it names its keys, and
-// nobody need know of it but the client. One that is remembered for his cache (item.tracked) does not go.
+// nobody need know of it but the client.
 func (s *session) rides(e *entry) bool {
 	spec := e.spec
 	return (spec.First > 0 || e.movable != nil) && !spec.Is(command.Write) && !spec.Is(command.Module) &&
@@ -48,6 +48,28 @@ type ride struct {
 	bytes  int  // of all arguments
 	growth int  // if each read of several elements were to answer all those before it
 	fills  bool // a write may put more into a key than its arguments hold, as RENAME does
+
+	// Of a client who caches:
+	written map[string]bool // the keys of the writes
+	unnamed bool            // these may change others too
+}
+
+// wrote notes the keys of a write.
+func (d *ride) wrote(it *item) {
+	if d.written == nil {
+		return
+	}
+	keys := it.entry.keys(it.args)
+	d.unnamed = d.unnamed || len(keys) == 0 || it.entry.spec.Is(command.Module)
+	for _, key := range keys {
+		d.written[string(key)] = true
+	}
+}
+
+// rereads says whether a read is remembered for a cache, and a write before it may change what it reads. Keys are
+// remembered before all go to the log: he would be told to forget a value that is true, or with NOLOOP not be told again.
+func (d *ride) rereads(it *item) bool {
+	return it.tracked && (d.unnamed || slices.ContainsFunc(it.entry.keys(it.args), func(key []byte) bool { return d.written[string(key)] }))
 }
 
 // takes says whether a command, or all of a transaction, may go with those before it.
@@ -64,6 +86,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 	d.bytes += it.argBytes()
 	if it.writes() {
 		d.fills = d.fills || mayFill(e)
+		d.wrote(it)
 		return d.reads == 0 || d.bytes <= lightCalls
 	}
 	d.reads++
@@ -72,7 +95,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 			return false
 		}
 	}
-	if d.bytes > lightCalls || it.tracked || !d.s.rides(e) {
+	if d.bytes > lightCalls || d.rereads(it) || !d.s.rides(e) {
 		return false
 	}
 	tx.Forget()
@@ -94,6 +117,9 @@ func mayFill(e *entry) bool {
 // wait for the disk may not; who is patient does that for it here.
 func (r *run) light(items []item, patient bool) (n int) {
 	d := ride{s: r.s}
+	if r.s.tracker.Load() != nil {
+		d.written = map[string]bool{}
+	}
 	for more := true; more && n < len(items); {
 		cold := false
 		err := r.s.server.store.View(func(tx *keyspace.Tx) error {
@@ -115,50 +141,43 @@ func (r *run) light(items []item, patient bool) (n int) {
 	return n
 }
 
-// rideTransaction takes MULTI, or the EXEC of a transaction that may go with the writes around
-// it, into the run, and says whether it has. A client that shares one connection among all that
-// it does would else wait for the disks once for each transaction.
-func (s *session) rideTransaction(e *entry, args [][]byte) bool {
-	switch {
-	case e.spec.Name == "MULTI" && !s.tx.open:
-		reply, _ := s.multi(args)
-		s.note(e, args, 0, reply)
-		s.run.answer(reply)
-	case e.spec.Name == "EXEC" && s.transactionRides():
-		tx, err := s.endTx()
-		if err != nil {
-			s.run.flush()
-			s.note(e, args, 0, command.Fail(err))
-			s.emitAlone(command.Fail(err))
-			break
-		}
-		tx.placeCommands(s.dbIndex())
-		tx.compose()
-		s.run.join(item{entry: e, args: args, tx: tx}, true)
-		s.run.reads = s.run.reads || slices.ContainsFunc(tx.queue, func(it item) bool { return !it.writes() })
-	default:
-		return false
-	}
-	return true
-}
-
-// transactionRides says whether the open transaction writes, and is all of kinds that
-// go with writes by themselves.
+// transactionRides says whether the open transaction is all of kinds that go with writes by themselves, and writes or
+// stands behind a write. A client that shares one connection among all that it does would else wait for the
+// disks once for each transaction. One that writes and is remembered for a cache does not go: see rememberInLog.
 func (s *session) transactionRides() bool {
 	tx := &s.tx
 	if !tx.open || tx.spoilt || tx.stale || len(tx.known) > 0 {
 		return false
 	}
-	writes := false
+	writes, reads := false, false
 	for i := range tx.queue {
 		it := &tx.queue[i]
 		write := it.writes()
-		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && (s.tracks() || !s.rides(it.entry)) {
+		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
 			return false
 		}
-		writes = writes || write
+		writes, reads = writes || write, reads || !write
 	}
-	return writes
+	if writes {
+		return !reads || !s.tracks()
+	}
+	return reads && s.run.write
+}
+
+// rideTransaction takes the EXEC of one that does into the run.
+func (s *session) rideTransaction(e *entry, args [][]byte) {
+	tx, err := s.endTx()
+	if err != nil {
+		s.note(e, args, 0, command.Fail(err))
+		s.run.keep(command.Fail(err))
+		return
+	}
+	tx.placeCommands(s.dbIndex())
+	s.track(tx.queue)
+	tx.compose()
+	tx.onlyReads = !tx.writes()
+	s.run.join(item{entry: e, args: args, tx: tx}, !tx.onlyReads)
+	s.run.reads = s.run.reads || slices.ContainsFunc(tx.queue, func(it item) bool { return !it.writes() })
 }
 
 // inParts carries out writes, and the reads among them, in as few steps as they allow.
@@ -171,9 +190,11 @@ func (r *run) inParts(items []item) {
 		}
 		part := rest[:n]
 		if !write {
-			r.s.keepPace(0)
-			r.read(part)
-		} else if refusal := r.inTurn(part, part, func() { r.propose(part, nil) }); refusal != nil {
+			r.readPart(part)
+			rest = rest[n:]
+			continue
+		}
+		if refusal := r.inTurn(part, part, func() { r.propose(part, nil) }); refusal != nil {
 			part = rest // each further one would wait as long
 			answerAll(part, command.Fail(refusal))
 		}
@@ -182,6 +203,37 @@ func (r *run) inParts(items []item) {
 		rest = rest[len(part):]
 	}
 	r.items = items[:0]
+}
+
+// readPart carries out reads, and transactions of them, without the log, and emits the replies.
+func (r *run) readPart(items []item) {
+	for len(items) > 0 {
+		n := 0
+		for n < len(items) && items[n].tx == nil {
+			n++
+		}
+		if n > 0 {
+			r.s.keepPace(0)
+			r.read(items[:n])
+		} else {
+			n = 1
+			r.readTransaction(&items[0])
+		}
+		r.emit(items[:n])
+		items = items[n:]
+	}
+}
+
+func (r *run) readTransaction(it *item) {
+	s := r.s
+	if s.awaitRoomFor(it.tx.queue); s.broken {
+		it.reply = noReply
+		return
+	}
+	it.reply = s.execReply(it.tx, s.execReads(it.tx))
+	for i := range it.tx.queue {
+		it.took += it.tx.queue[i].took
+	}
 }
 
 // nextPart says how many items go together, from the first on, and whether through the log.

@@ -64,7 +64,12 @@ type item struct {
 	rehearsed bool // what it needs of the disk was asked for (cold.go)
 }
 
-func (it *item) writes() bool { return it.tx != nil || it.entry.writes(it.args) }
+func (it *item) writes() bool {
+	if it.tx != nil {
+		return !it.tx.onlyReads
+	}
+	return it.entry.writes(it.args)
+}
 
 // argBytes is how long the arguments of a command are.
 func (it *item) argBytes() (n int) {
@@ -113,8 +118,11 @@ func (r *run) answer(reply command.Reply) {
 		r.s.server.stats.Failed.Add(1)
 		r.s.server.failures.add(reply.Str)
 	}
-	r.items = append(r.items, item{reply: reply})
+	r.keep(reply)
 }
+
+// keep is answer for a reply that has been counted.
+func (r *run) keep(reply command.Reply) { r.items = append(r.items, item{reply: reply}) }
 
 // flush carries out what was collected and emits the replies.
 func (r *run) flush() {
@@ -125,9 +133,7 @@ func (r *run) flush() {
 		r.inParts(r.items)
 		return
 	}
-	r.s.keepPace(0)
-	r.read(r.items)
-	r.emit(r.items)
+	r.readPart(r.items)
 }
 
 // emit emits the replies of what was carried out.
@@ -174,6 +180,7 @@ func (r *run) propose(items []item, taken func()) {
 	if p.add(items) == 0 {
 		return
 	}
+	r.s.remember(items)
 	if r.seemVain(items) {
 		var caughtUp error
 		if !r.current {
@@ -269,14 +276,20 @@ func (r *run) take(items []item, results []command.Result) {
 // nextReply gives the first of the replies that a request still has, and the others.
 func nextReply(res command.Result, write bool) (reply command.Reply, others []command.Reply) {
 	switch {
-	case res.Err != nil && !write && (errors.Is(res.Err, command.ErrNoLeader) || errors.Is(res.Err, command.ErrUnknownOutcome)):
-		return command.Fail(command.ErrUnconfirmed), nil // whatever became of the writes beside it
 	case res.Err != nil:
-		return command.Fail(storeError(res.Err, command.ErrUnknownOutcome)), nil
+		return command.Fail(requestError(res.Err, write)), nil
 	case len(res.Replies) == 0:
 		return command.Fail(command.Errorf("ERR", "internal error: no reply")), nil
 	}
 	return res.Replies[0], res.Replies[1:]
+}
+
+// requestError gives the reply to a write or a read whose request has failed.
+func requestError(err error, write bool) *command.Error {
+	if !write && (errors.Is(err, command.ErrNoLeader) || errors.Is(err, command.ErrUnknownOutcome)) {
+		return command.ErrUnconfirmed // whatever became of the writes beside it
+	}
+	return storeError(err, command.ErrUnknownOutcome)
 }
 
 // read runs reads on this node, up to date with the group.

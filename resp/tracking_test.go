@@ -4,6 +4,9 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -589,6 +592,82 @@ func TestAClientHearsOfItsOwnChangesWithTheAnswer(t *testing.T) {
 			t.Fatalf("write %d was answered, and what becomes of the kept value is told later", i)
 		}
 		c.read()
+	}
+}
+
+// Whichever way the reads and writes of a pipeline take, a cache keeps what it would with Redis: no less, and nothing
+// that is not true.
+func TestACacheKeepsWhatItWouldWithRedis(t *testing.T) {
+	t.Parallel()
+	addrs := []net.Addr{startRedis(t, ""), startServer(t, Config{}, newFakeStore()).Addr()}
+	for seed, mode := range []string{"", "NOLOOP", "OPTIN", "OPTOUT NOLOOP"} {
+		random := rand.New(rand.NewPCG(uint64(seed), 0))
+		var caches []*localCache
+		var others []*testClient
+		for _, addr := range addrs {
+			others = append(others, dial(t, addr))
+			caches = append(caches, newLocalCache(t, addr, mode))
+		}
+		for round := range 300 {
+			lines, changed := cachingPipeline(random, mode), fmt.Sprint("k", random.IntN(cachedKeys))
+			for i, c := range caches {
+				c.play(lines)
+				others[i].want("+OK", "SET", changed, fmt.Sprint(round))
+				c.sync()
+			}
+			if !maps.Equal(caches[0].values, caches[1].values) {
+				t.Fatalf("%s, round %d: after %q and a change of %s a cache keeps %v, with Redis %v", mode, round, lines, changed, caches[1].values, caches[0].values)
+			}
+		}
+	}
+}
+
+const cachedKeys = 6
+
+// cachingPipeline gives commands for localCache.play. Reads are remembered unless they are STRLEN.
+func cachingPipeline(random *rand.Rand, mode string) (lines []string) {
+	for range 1 + random.IntN(10) {
+		key := fmt.Sprint("k", random.IntN(cachedKeys))
+		switch n := random.IntN(10); {
+		case n < 5:
+			if mode == "OPTIN" {
+				lines = append(lines, "CLIENT CACHING YES")
+			}
+			lines = append(lines, [][]string{{"GET " + key}, {"MULTI", "GET " + key, "EXEC"}}[n%2]...)
+		case n < 8:
+			lines = append(lines, "INCR "+key)
+		case n < 9:
+			lines = append(lines, "MULTI", "INCR "+key, "EXEC")
+		case mode == "OPTIN":
+			lines = append(lines, "STRLEN "+key)
+		case strings.HasPrefix(mode, "OPTOUT"):
+			lines = append(lines, "CLIENT CACHING NO", "STRLEN "+key)
+		}
+	}
+	return append(lines, "SETNX "+fmt.Sprint("k", random.IntN(cachedKeys))+" 0")
+}
+
+// play sends a pipeline, keeps what GET answers, and forgets what it increases.
+func (c *localCache) play(lines []string) {
+	var all strings.Builder
+	for _, line := range lines {
+		all.WriteString(frame(strings.Fields(line)...))
+	}
+	if _, err := io.WriteString(c.conn, all.String()); err != nil {
+		c.t.Fatal(err)
+	}
+	for i, line := range lines {
+		reply := c.reply()
+		if line == "EXEC" {
+			line, reply = lines[i-1], strings.Trim(reply, "[]")
+		}
+		switch args := strings.Fields(line); {
+		case reply == "+QUEUED":
+		case args[0] == "GET":
+			c.values[args[1]] = reply
+		case args[0] == "INCR", args[0] == "SETNX" && reply == ":1":
+			delete(c.values, args[1])
+		}
 	}
 }
 

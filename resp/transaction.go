@@ -37,9 +37,10 @@ type transaction struct {
 	keys    int                   // bytes that both take, roughly
 	stale   bool                  // a watched key was another one when it was read, or could not be looked at
 
-	// Of one that writes, after EXEC:
-	request command.Request
-	sent    []*item // whose commands that has
+	// Of one that may go to the log, after EXEC:
+	request   command.Request
+	sent      []*item // whose commands that has
+	onlyReads bool    // it goes there only with writes (ride.go)
 }
 
 // watchedKey is a key of a database.
@@ -59,7 +60,7 @@ func transactionCommands() []local {
 		{
 			spec: command.Spec{Name: "MULTI", Arity: 1, Flags: command.Fast, Group: "transactions", Since: "1.2.0",
 				Categories: []string{"fast", "transaction"}, Summary: "Starts a transaction."},
-			run: (*session).multi, immediate: true,
+			run: (*session).multi, immediate: true, along: true,
 		},
 		{
 			spec: command.Spec{Name: "EXEC", Arity: 1, Group: "transactions", Since: "1.2.0",
@@ -352,7 +353,7 @@ func (t *transaction) compose() {
 func (t *transaction) take(res command.Result) error {
 	switch {
 	case res.Err != nil:
-		return storeError(res.Err, command.ErrUnknownOutcome)
+		return requestError(res.Err, !t.onlyReads)
 	case len(res.Replies) != len(t.sent):
 		return errWatchConflict
 	}

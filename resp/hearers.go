@@ -1,8 +1,10 @@
 package resp
 
 import (
+	"bytes"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/parlorchat/parlor/resp/eventloop"
 )
@@ -12,19 +14,31 @@ import (
 // in one piece. Who has told something flushes before he does anything else.
 type hearers []*outbox
 
-// give puts a frame into an outbox. A large one goes on its way at once.
-func (t *hearers) give(o *outbox, frame []byte, hard int) error {
+// message is a frame for any number of clients. A short one is copied for each. A long one is in memory, and counted,
+// once: else a burst of them would have a crowd evicted that does read.
+type message struct {
+	frame   []byte
+	keepers *atomic.Int64 // outboxes in which a long one waits; nil: it is short
+}
+
+// messageOf gives one that is good for as long as frame is not changed.
+func messageOf(frame []byte) message {
+	if len(frame) < heldBytes {
+		return message{frame: frame}
+	}
+	return message{bytes.Clone(frame), new(atomic.Int64)}
+}
+
+// give puts a message into an outbox. A long one goes on its way at once.
+func (t *hearers) give(o *outbox, m message, hard int) error {
 	if o.crowdedOut() {
 		o.drop(errCrowdedOut)
 		return errCrowdedOut
 	}
-	if len(frame) >= heldBytes {
-		if cap(frame) <= pooledBuffer {
-			frame = append(getBuffer(), frame...) // outboxes recycle them
-		}
-		return o.push(frame, hard)
+	if m.keepers != nil {
+		return o.share(m, hard)
 	}
-	first, err := o.hold(frame, hard)
+	first, err := o.hold(m.frame, hard)
 	if first {
 		*t = append(*t, o)
 	}

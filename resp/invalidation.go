@@ -15,7 +15,7 @@ type invalidation struct {
 	requests   []uint64 // that changed the keys, of this node; only for NOLOOP
 	everything bool
 
-	frames [wire.RESP3 + 1][]byte // by protocol; nil: not made yet
+	messages [wire.RESP3 + 1]message // by protocol, as far as they are made
 }
 
 // invalidationOf is the message of one key.
@@ -58,16 +58,16 @@ func (m *invalidation) without(requests map[uint64]uint64) *invalidation {
 	return rest
 }
 
-// frame gives it as a push, or for RESP2 as a message of invalidateChannel. It must not be changed.
-func (m *invalidation) frame(proto int) []byte {
-	if m.frames[proto] == nil {
+// message gives it as a push, or for RESP2 as a message of invalidateChannel. It must not be changed.
+func (m *invalidation) message(proto int) message {
+	if m.messages[proto].frame == nil {
 		words := []command.Reply{command.BulkString("invalidate"), m.keyList()}
 		if proto == wire.RESP2 {
 			words = []command.Reply{command.BulkString("message"), command.BulkString(invalidateChannel), words[1]}
 		}
-		m.frames[proto] = wire.AppendPush(make([]byte, 0, 64), words, proto)
+		m.messages[proto] = messageOf(wire.AppendPush(make([]byte, 0, 64), words, proto))
 	}
-	return m.frames[proto]
+	return m.messages[proto]
 }
 
 // keyList is each key once, or null.

@@ -317,13 +317,17 @@ func TestWhatIsPushedWhileRepliesAreOnTheirWay(t *testing.T) {
 // next, the others do not hear.
 func TestALargeMessageWhileRepliesAreOnTheirWay(t *testing.T) {
 	const hard = 1 << 20
-	message := append(make([]byte, 0, 2*pooledBuffer), strings.Repeat("m", heldBytes)...)
+	text := strings.Repeat("m", heldBytes+1) // so there is room behind it
+	message := messageOf([]byte(text))
 	names := []string{"anna", "bert"}
 	var ends []func() string
 	for _, name := range names {
 		o, socket, read := openSocketOutbox(t)
 		lent := lend(t, o, name)
-		if err := o.push(message, hard); err != nil {
+		if _, err := o.hold([]byte(","), hard); err != nil {
+			t.Fatal(err)
+		}
+		if err := o.share(message, hard); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := o.hold([]byte(name), hard); err != nil {
@@ -331,12 +335,12 @@ func TestALargeMessageWhileRepliesAreOnTheirWay(t *testing.T) {
 		}
 		ends = append(ends, func() string {
 			o.finish()
-			o.takeBack(lent, socket.TryWrite(lent))
+			o.takeBack(lent, socket.TryWrite(lent[:2]))
 			return read()
 		})
 	}
 	for i, name := range names {
-		if all := ends[i](); all != name+string(message)+name {
+		if all := ends[i](); all != name+","+text+name {
 			t.Errorf("%s reads %d bytes that end in %q", name, len(all), all[max(0, len(all)-4):])
 		}
 	}

@@ -73,7 +73,8 @@ func (m *monitors) show(s *session, e *entry, args [][]byte) {
 		line = appendQuoted(append(line, ' '), a)
 	}
 	line = append(line, "\r\n"...)
-	defer putBuffer(line) // a long one may be on its way still, and is left alone
+	defer putBuffer(line)
+	shown := messageOf(line)
 	var t hearers
 	defer t.flush()
 	m.mu.Lock()
@@ -82,7 +83,7 @@ func (m *monitors) show(s *session, e *entry, args [][]byte) {
 		if c == s && e.spec.Name == "RESET" {
 			continue // it is no monitor any more
 		}
-		_ = t.give(c.guard.out, line, s.server.live.hardLimit(classPubsub))
+		_ = t.give(c.guard.out, shown, s.server.live.hardLimit(classPubsub))
 	}
 }
 

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"errors"
 	"net"
 	"sync"
@@ -43,24 +42,35 @@ type outbox struct {
 
 	mu      sync.Mutex
 	changed sync.Cond
-	held    []byte // waits for flush or the next push
-	lent    bool   // what was held is being written: see lend
-	queue   []frames
-	size    int   // bytes in queue and being written
-	kept    int   // length of their buffers, of which each stays until its last byte is written
-	closing bool  // write what is there, then end
-	err     error // why nothing is written any more
+	held    []byte   // waits for flush or the next push
+	lent    bool     // what was held is being written: see lend
+	queue   []frames // the first is being written
+	size    int      // bytes in queue that are not written yet
+	kept    int      // memory that queue takes besides what it shares
+	closing bool     // write what is there, then end
+	err     error    // why nothing is written any more
 
 	departures []departure // what of queue has passed the exit
 }
 
-// frames are some that wait, of which the client may have a part already. The
-// buffer stays whole, because its size tells whether it is from the pool: what is
-// larger may be in the outboxes of others too. One that is shorter than shortFrames is this outbox's own.
+// frames are some that wait, of which the client may have a part already. The buffer stays whole until its last
+// byte is written.
 type frames struct {
-	buffer []byte
-	sent   int
+	buffer  []byte
+	sent    int
+	keepers *atomic.Int64 // of a message that is shared; nil: the buffer is this outbox's own
 }
+
+// own is the memory that they take of one outbox.
+func (f frames) own() int {
+	if f.keepers != nil {
+		return sharerBytes
+	}
+	return len(f.buffer)
+}
+
+// sharerBytes is what a place in a queue takes, with the room that this has for more.
+const sharerBytes = 80
 
 // tryWriter writes what a socket takes at once.
 type tryWriter interface{ TryWrite(b []byte) int }
@@ -84,14 +94,30 @@ func (o *outbox) push(b []byte, hard int) error {
 		return err
 	}
 	if o.lent || len(o.held) > 0 && len(b) < heldBytes {
-		if cap(b) > pooledBuffer { // others may have it too, and more is appended to what is held
-			b = bytes.Clone(b)
-		}
 		o.keepLocked(b)
 		b = nil
 	}
 	o.flushLocked()
 	o.sendLocked(b)
+	return nil
+}
+
+// share is push for a long message, which stays where it is.
+func (o *outbox) share(m message, hard int) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err := o.admitLocked(len(m.frame), hard); err != nil {
+		return err
+	}
+	held := o.held
+	o.held = nil
+	o.sendLocked(held)
+	if sent := o.tryLocked(m.frame); sent < len(m.frame) {
+		if m.keepers.Add(1) == 1 {
+			o.all.add(len(m.frame))
+		}
+		o.appendLocked(frames{m.frame, sent, m.keepers})
+	}
 	return nil
 }
 
@@ -190,10 +216,13 @@ func (o *outbox) takeBack(b []byte, sent int) {
 	case sent == len(b):
 		putBuffer(b)
 	default:
+		behind := o.queue // what was shared meanwhile
+		o.queue = nil
 		o.queueLocked(b, sent)
+		o.queue = append(o.queue, behind...)
 	}
 	o.flushLocked()
-	if o.closing {
+	if o.closing || o.size > 0 {
 		o.changed.Broadcast()
 	}
 }
@@ -217,39 +246,57 @@ func (o *outbox) sendLocked(b []byte) {
 	if len(b) == 0 {
 		return
 	}
-	sent := 0
-	if o.direct != nil && o.size == 0 { // so nothing is being written either
-		sent = o.direct.TryWrite(b)
-		o.written.Add(int64(sent))
-		if sent == len(b) {
-			putBuffer(b)
-			return
-		}
+	if sent := o.tryLocked(b); sent < len(b) {
+		o.queueLocked(b, sent)
+	} else {
+		putBuffer(b)
 	}
-	o.queueLocked(b, sent)
+}
+
+// tryLocked writes what the socket takes at once, if nothing is to go before it.
+func (o *outbox) tryLocked(b []byte) (sent int) {
+	if o.direct == nil || o.size > 0 || o.lent {
+		return 0
+	}
+	sent = o.direct.TryWrite(b)
+	o.written.Add(int64(sent))
+	return sent
 }
 
 // queueLocked leaves what the socket did not take to run.
 func (o *outbox) queueLocked(b []byte, sent int) {
 	if rest := b[sent:]; len(rest) < shortFrames {
 		o.joinLocked(rest)
-		o.countLocked(len(rest))
 		putBuffer(b)
 	} else {
-		o.queue = append(o.queue, frames{b, sent})
-		o.countLocked(len(b))
+		o.appendLocked(frames{buffer: b, sent: sent})
 	}
-	o.size += len(b) - sent
+}
+
+func (o *outbox) appendLocked(f frames) {
+	o.queue = append(o.queue, f)
+	o.countLocked(f.own())
+	o.size += len(f.buffer) - f.sent
 	o.changed.Broadcast()
 }
 
 // joinLocked copies b to the end of the queue.
 func (o *outbox) joinLocked(b []byte) {
-	if len(o.queue) == 0 || len(o.queue[len(o.queue)-1].buffer) >= shortFrames {
-		o.queue = append(o.queue, frames{})
+	if n := len(o.queue); n == 0 || o.queue[n-1].keepers != nil || len(o.queue[n-1].buffer) >= shortFrames {
+		o.appendLocked(frames{})
 	}
 	last := &o.queue[len(o.queue)-1]
 	last.buffer = append(last.buffer, b...)
+	o.countLocked(len(b))
+	o.size += len(b)
+}
+
+// releaseLocked is told of frames that have left the queue.
+func (o *outbox) releaseLocked(f frames) {
+	o.countLocked(-f.own())
+	if f.keepers != nil && f.keepers.Add(-1) == 0 {
+		o.all.add(-len(f.buffer))
+	}
 }
 
 // countLocked is told of bytes of buffers that are taken, or given back.
@@ -299,11 +346,18 @@ func (o *outbox) waiting() int {
 	return o.size + len(o.held)
 }
 
-// memory is waiting, and what the client has got of buffers that are not through.
+// memory is waiting, and what the client has got of buffers that are not through. Of a message that waits for
+// others too it has an equal part.
 func (o *outbox) memory() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.kept + len(o.held)
+	n := o.kept + len(o.held)
+	for _, f := range o.queue {
+		if f.keepers != nil {
+			n += len(f.buffer) / int(f.keepers.Load())
+		}
+	}
+	return n
 }
 
 // finish lets run end once the queue is empty.
@@ -332,7 +386,9 @@ func (o *outbox) failLocked(err error) {
 	if o.err == nil {
 		o.err = err
 	}
-	o.countLocked(-o.kept)
+	for _, f := range o.queue { // none is recycled: the first may still be in a call of the system
+		o.releaseLocked(f)
+	}
 	o.departedLocked(o.size)
 	o.held, o.queue, o.size = nil, nil, 0
 	o.changed.Broadcast()
@@ -342,67 +398,71 @@ func (o *outbox) failLocked(err error) {
 // nil if everything was written.
 func (o *outbox) run() error {
 	for {
-		batch, ok := o.next()
-		if !ok {
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			return o.err
+		step, err := o.next()
+		if step == nil {
+			return err
 		}
-		if err := o.write(batch); err != nil {
+		if err := o.write(step); err != nil {
 			o.fail(err)
 			return err
 		}
 	}
 }
 
-// next waits for something to write.
-func (o *outbox) next() ([]frames, bool) {
+// next waits for something to write; nil: there will be nothing.
+func (o *outbox) next() ([]byte, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for (o.lent || len(o.queue) == 0 && !o.closing) && o.err == nil {
 		o.changed.Wait()
 	}
-	batch := o.queue
-	o.queue = nil
-	return batch, len(batch) > 0 && o.err == nil
-}
-
-func (o *outbox) write(batch []frames) error {
-	for i, f := range batch {
-		batch[i] = frames{} // or its memory would stay until the last one is written
-		for b := f.buffer[f.sent:]; len(b) > 0; {
-			step := b[:min(len(b), writeStep)]
-			if err := o.conn.SetWriteDeadline(time.Now().Add(o.timeout)); err != nil {
-				return err
-			}
-			n, err := o.conn.Write(step)
-			o.written.Add(int64(n))
-			if err != nil {
-				return err
-			}
-			b = b[n:]
-			o.wrote(n, f.buffer, len(b) == 0)
-		}
-		putBuffer(f.buffer)
+	if len(o.queue) == 0 {
+		return nil, o.err
 	}
-	return nil
+	rest := o.queue[0].buffer[o.queue[0].sent:]
+	return rest[:min(len(rest), writeStep)], nil
 }
 
-// wrote is told that so many bytes of a buffer have gone to the client, and whether they were its last.
-func (o *outbox) wrote(n int, buffer []byte, last bool) {
+func (o *outbox) write(step []byte) error {
+	if err := o.conn.SetWriteDeadline(time.Now().Add(o.timeout)); err != nil {
+		return err
+	}
+	n, err := o.conn.Write(step)
+	o.written.Add(int64(n))
+	if err == nil {
+		o.wrote(n)
+	}
+	return err
+}
+
+// wrote is told that so many bytes of the first frames have gone to the client.
+func (o *outbox) wrote(n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.err != nil { // nothing is counted any more
 		return
 	}
-	if o.size -= n; last {
-		o.countLocked(-len(buffer))
+	o.size -= n
+	if o.queue[0].sent += n; o.queue[0].sent == len(o.queue[0].buffer) {
+		o.popLocked()
 	}
 	if len(o.departures) > 0 {
 		o.departures[0].exit.flowed(n)
 		o.departedLocked(n)
 	}
 	o.changed.Broadcast()
+}
+
+func (o *outbox) popLocked() {
+	first := o.queue[0]
+	o.queue[0] = frames{} // or its memory would stay as long as the queue's
+	if o.queue = o.queue[1:]; len(o.queue) == 0 {
+		o.queue = nil
+	}
+	o.releaseLocked(first)
+	if first.keepers == nil {
+		putBuffer(first.buffer)
+	}
 }
 
 // Reply buffers go round: a session fills one, the outbox writes it.

@@ -87,11 +87,12 @@ func TestWhatIsHeldIsLimited(t *testing.T) {
 // into other hands when one of them has taken the first part at once and the rest
 // later.
 func TestWhatOthersSendTooIsNotRecycled(t *testing.T) {
-	message := bytes.Repeat([]byte{'m'}, 2*pooledBuffer)
+	m := messageOf(bytes.Repeat([]byte{'m'}, pooledBuffer/2))
+	message := m.frame
 	for range 100 {
 		var written, limit atomic.Int64
-		o := newOutbox(&halfTaken{taken: pooledBuffer + 1}, time.Minute, &written, newBacklog(&limit))
-		if err := o.push(message, 1<<20); err != nil {
+		o := newOutbox(&halfTaken{taken: pooledBuffer / 4}, time.Minute, &written, newBacklog(&limit))
+		if err := o.share(m, 1<<20); err != nil {
 			t.Fatal(err)
 		}
 		o.finish()

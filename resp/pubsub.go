@@ -292,6 +292,7 @@ func (p *pubsub) deliver(kind audience, channel, message []byte, t *hearers) (re
 // send encodes a message once a protocol version and queues it for each.
 func (p *pubsub) send(who map[*subscriber]struct{}, text []command.Reply, t *hearers) int64 {
 	var frames [wire.RESP3 + 1][]byte
+	var messages [wire.RESP3 + 1]message
 	for c := range who {
 		proto := int(c.proto.Load())
 		if frames[proto] == nil {
@@ -299,24 +300,25 @@ func (p *pubsub) send(who map[*subscriber]struct{}, text []command.Reply, t *hea
 				continue
 			}
 			frames[proto] = wire.AppendPush(getBuffer(), text, proto)
+			messages[proto] = messageOf(frames[proto])
 		}
-		p.queue(c, frames[proto], t)
+		p.queue(c, messages[proto], t)
 	}
 	for _, f := range frames {
-		putBuffer(f) // what is large may be on its way still, and is left alone
+		putBuffer(f)
 	}
 	return int64(len(who))
 }
 
 // queue puts a message before a subscriber, whom it drops if too much waits
 // already.
-func (p *pubsub) queue(c *subscriber, frame []byte, t *hearers) {
+func (p *pubsub) queue(c *subscriber, m message, t *hearers) {
 	if p.overSoftLimit(c) {
 		c.out.drop(errOutputLimit)
 		p.dropped.Add(1)
 		return
 	}
-	if err := t.give(c.out, frame, p.live.hardLimit(classPubsub)); errors.Is(err, errOutputLimit) && c.overSince.Swap(alreadyDropped) != alreadyDropped {
+	if err := t.give(c.out, m, p.live.hardLimit(classPubsub)); errors.Is(err, errOutputLimit) && c.overSince.Swap(alreadyDropped) != alreadyDropped {
 		p.dropped.Add(1)
 	}
 }

@@ -103,6 +103,40 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 	}
 }
 
+// A burst of long messages waits for a crowd: it takes its memory once, and they get all of it. Bursts to as many
+// channels, of which each waits for one of them, do not fit.
+func TestALongMessageCountsOnce(t *testing.T) {
+	t.Parallel()
+	const crowd, burst = 12, 20
+	text := strings.Repeat("x", moreThanSocketsHold/burst)
+	srv := startServer(t, Config{ClientMemory: 2 * moreThanSocketsHold}, newFakeStore())
+	publisher := dial(t, srv.Addr())
+	var all []*testClient
+	for i := range crowd {
+		all = append(all, dialNarrow(t, srv.Addr()))
+		all[i].do("SUBSCRIBE", "all")
+		all[i].do("SUBSCRIBE", fmt.Sprint(i))
+	}
+	for n := range burst {
+		publisher.want(fmt.Sprint(":", crowd), "PUBLISH", "all", fmt.Sprint(n, text))
+		publisher.want(fmt.Sprint(":", crowd), "PUBLISH", "all", fmt.Sprint(n))
+	}
+	srv.evict()
+	for i, c := range all {
+		for n := range burst {
+			if long, short := c.read(), c.read(); long != fmt.Sprintf(`["message" "all" "%d%s"]`, n, text) || short != fmt.Sprintf(`["message" "all" "%d"]`, n) {
+				t.Fatalf("subscriber %d got %.40s and %.40s for messages %d", i, long, short, n)
+			}
+		}
+	}
+	waitFor(t, "nothing to be counted", func() bool { return srv.backlog.bytes.Load() == 0 })
+	for n := 0; srv.Stats().Evicted.Load() == 0; n++ {
+		if publisher.do("PUBLISH", fmt.Sprint(n%crowd), text); n > 4*crowd*burst {
+			t.Fatalf("%d bytes wait, and nobody is evicted", srv.backlog.bytes.Load())
+		}
+	}
+}
+
 // More than the soft limit may wait for a while only.
 func TestSubscriberThatStaysBehindIsDropped(t *testing.T) {
 	t.Parallel()

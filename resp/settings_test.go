@@ -106,8 +106,8 @@ func TestAFloodOfMessagesEvictsByItself(t *testing.T) {
 	protected.want("+OK", "CLIENT", "NO-EVICT", "ON")
 	protected.do("SUBSCRIBE", "flood")
 	modest.do("SUBSCRIBE", "trickle")
-	for range crowd {
-		dialNarrow(t, srv.Addr()).do("SUBSCRIBE", "flood")
+	for i := range crowd {
+		dialNarrow(t, srv.Addr()).do("PSUBSCRIBE", fmt.Sprintf("floo[d%d]", i)) // so each has messages of his own
 	}
 	store.holds.Store(true)
 	<-store.came
@@ -120,7 +120,7 @@ func TestAFloodOfMessagesEvictsByItself(t *testing.T) {
 		}
 	}
 	waitFor(t, "those who have gone to be counted", func() bool {
-		gone := crowd + 1 - srv.pubsub.count(byChannel, []byte("flood"))
+		gone := crowd - srv.pubsub.size(byPattern)
 		return gone > crowd/2 && srv.Stats().Evicted.Load() == gone
 	})
 	for range messages {
@@ -194,6 +194,7 @@ func TestWhatIsKeptForAClientCounts(t *testing.T) {
 	}{
 		{"prefixes", each(8000, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX"), frame("CLIENT", "TRACKING", "OFF")},
 		{"channels", each(8000, "SUBSCRIBE"), frame("RESET")},
+		{"patterns", func(n int) string { return each(1000, "PSUBSCRIBE")(n / 2) }, frame("RESET")},
 		{"watched keys", each(8000, "WATCH"), frame("UNWATCH")},
 		{"a transaction", func(n int) string { return frame("MULTI") + each(8000, "GET")(n) }, frame("DISCARD")},
 		{"lists", func(n int) string { return frame(slices.Concat([]string{"BLPOP"}, numbers(n, 5), []string{"0"})...) }, ""},

@@ -380,10 +380,10 @@ func (t *tracking) tellBefore(x *tracker, out []byte) []byte {
 	t.mu.Lock()
 	defer t.unlock()
 	for _, msg := range t.takeWaiting(x) {
-		if to, frame := t.addressed(x, msg); to == x.session {
-			out = append(out, frame...)
+		if to, m := t.addressed(x, msg); to == x.session {
+			out = append(out, m.frame...)
 		} else {
-			t.push(to, frame)
+			t.push(to, m)
 		}
 	}
 	return out
@@ -394,35 +394,35 @@ func (t *tracking) send(x *tracker, msg *invalidation) { t.push(t.addressed(x, m
 
 // push never waits: who does not read is dropped. Who just takes its time over a
 // large reply has more waiting than a subscriber may.
-func (t *tracking) push(to *session, frame []byte) {
-	if len(frame) > 0 {
-		_ = t.told.give(to.guard.out, frame, t.server.live.hardLimit(to.class()))
+func (t *tracking) push(to *session, m message) {
+	if m.frame != nil {
+		_ = t.told.give(to.guard.out, m, t.server.live.hardLimit(to.class()))
 	}
 }
 
 // addressed gives the connection that is to hear a message, and what it is
 // sent: nothing if it changed the keys itself and does not want to hear of that,
 // or does not listen.
-func (t *tracking) addressed(x *tracker, msg *invalidation) (to *session, frame []byte) {
+func (t *tracking) addressed(x *tracker, msg *invalidation) (to *session, m message) {
 	if to = x.session; x.mode.noLoop {
 		if msg = msg.without(x.own); msg == nil {
-			return to, nil
+			return to, message{}
 		}
 	}
 	if x.mode.redirect != 0 {
 		other := t.server.session(x.mode.redirect)
 		if other == nil || other.guard.ending.Load() {
 			if x.broken = true; to.proto.Load() != wire.RESP3 {
-				return to, nil
+				return to, message{}
 			}
-			return to, wire.AppendPush(nil, []command.Reply{command.BulkString("tracking-redir-broken"), command.Int(x.mode.redirect)}, wire.RESP3)
+			return to, messageOf(wire.AppendPush(nil, []command.Reply{command.BulkString("tracking-redir-broken"), command.Int(x.mode.redirect)}, wire.RESP3))
 		}
 		to = other
 	}
 	if proto := int(to.proto.Load()); proto == wire.RESP3 || x.mode.redirect != 0 && to.subscriptions() > 0 {
-		return to, msg.frame(proto)
+		return to, msg.message(proto)
 	}
-	return to, nil
+	return to, message{}
 }
 
 // isBroken says whether the connection that was to be told has ended.

@@ -94,6 +94,23 @@ func allFollowed() (all []followed) {
 			all = append(all, followed{turns: t})
 		}
 	}
+	for _, shared := range []struct {
+		name string
+		sets int // of five commands
+	}{{"such transactions on one shared connection", 0}, {"such transactions on one shared connection, a fifth `SET`", 1}} {
+		const callers = 100
+		t := turns{name: fmt.Sprintf("%s | 1 × %d", shared.name, callers), clients: 1, commands: callers, first: command("CLIENT", "TRACKING", "ON", "OPTIN")}
+		var batch []byte
+		for i := range callers {
+			if key := keyOf(i/longest, i%longest); i%5 < shared.sets {
+				batch, t.lines = append(batch, set(key)...), t.lines+1
+			} else {
+				batch, t.lines = append(batch, timed(key)...), t.lines+8
+			}
+		}
+		t.batch = func(int) []byte { return batch }
+		all = append(all, followed{turns: t})
+	}
 	return all
 }
 

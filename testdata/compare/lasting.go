@@ -106,7 +106,7 @@ func compareLasting(binary string, only *regexp.Regexp, duration time.Duration) 
 		if !only.MatchString(l.name) {
 			continue
 		}
-		err := besideRedis(binary, func(data string) error {
+		err := besideRedis(binary, false, func(data string) error {
 			ours, theirs, err := inRounds(1, func(port int) (lasted, error) { return l.run(fmt.Sprintf("127.0.0.1:%d", port), duration) })
 			if err != nil {
 				return err

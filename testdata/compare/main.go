@@ -12,6 +12,7 @@
 // -single -bulk in loading a million keys, with -single -fanout in giving messages to
 // subscribers, with -single -turns in pipelines that read what they have written, and
 // in queues, with -single -caches beside clients who cache keys or listen to their events.
+// With -group as well, the node follows in a group of three: that shows what asks the others more often than it must.
 // With -lasting it compares the two under loads that could go on for ever.
 //
 // It needs etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
@@ -69,6 +70,7 @@ func main() {
 	fanout := flag.Bool("fanout", false, "with -single: messages to subscribers, rounds of -seconds")
 	turns := flag.Bool("turns", false, "with -single: pipelines that turn from writing to reading, and workers of a queue, rounds of -seconds")
 	caches := flag.Bool("caches", false, "with -single: beside clients who cache keys or listen to their events, rounds of -seconds")
+	group := flag.Bool("group", false, "with -single: the node is a follower in a group of three")
 	lasting := flag.Bool("lasting", false, "one node beside one Redis instead, under loads that take away what they write, for -seconds each")
 	secure := flag.Bool("tls", false, "one node beside one Redis instead, both over TLS, in rounds of -requests")
 	only := regexp.MustCompile("")
@@ -96,7 +98,7 @@ func main() {
 		case *turns:
 			compare = func() error { return compareTurns(*rounds, time.Duration(*seconds)*time.Second) }
 		}
-		end(besideRedis(*binary, func(string) error { return compare() }))
+		end(besideRedis(*binary, *group, func(string) error { return compare() }))
 	}
 	end(run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, only, *clients, *seconds, *rounds))
 }

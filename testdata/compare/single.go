@@ -121,7 +121,8 @@ type parlorNode struct {
 	binary string
 }
 
-const nodePort = basePort + 80
+// nodePort is also that of the second node of a parlorGroup, which follows the first.
+const nodePort = basePort + 10 + 2
 
 func (n *parlorNode) addr() string { return fmt.Sprintf("127.0.0.1:%d", nodePort) }
 
@@ -146,8 +147,8 @@ func (n *parlorNode) start(dir string) error {
 
 const redisPort = basePort + 70
 
-// besideRedis starts both servers and runs fn, which is told the node's data folder.
-func besideRedis(binary string, fn func(data string) error) error {
+// besideRedis starts both servers and runs fn, which is told the data folder of a node that is not in a group.
+func besideRedis(binary string, inGroup bool, fn func(data string) error) error {
 	binary, err := filepath.Abs(binary) // the servers run in folders of their own
 	if err != nil {
 		return err
@@ -157,7 +158,14 @@ func besideRedis(binary string, fn func(data string) error) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	parlor, redis := &parlorNode{binary: binary}, &redisServer{}
+	var parlor interface {
+		start(dir string) error
+		stop()
+	} = &parlorNode{binary: binary}
+	if inGroup {
+		parlor = &parlorGroup{binary: binary}
+	}
+	redis := &redisServer{}
 	defer parlor.stop()
 	defer redis.stop()
 	for _, s := range []struct {

@@ -44,7 +44,8 @@ func (v *volume) addRequest(r *command.Request) {
 func volumeOf(items []item) (v volume) {
 	for i := range items {
 		if it := &items[i]; it.tx != nil {
-			v.addRequest(&it.tx.request)
+			of := volumeOf(it.tx.queue)
+			v.commands, v.bytes = v.commands+of.commands, v.bytes+of.bytes
 		} else if it.entry != nil {
 			v.add(it.args)
 		}

@@ -66,7 +66,7 @@ func connectionCommands() []local {
 		},
 		{
 			spec: conn("SELECT", 2, 0, "1.0.0", "Chooses one of the databases 0 to 15.", command.Arg{Name: "index", Type: "integer"}),
-			run:  (*session).selectDB, brief: always, along: true,
+			run:  (*session).selectDB, along: true,
 		},
 		{
 			spec: conn("READONLY", 1, 0, "3.0.0", "Lets reads of this connection be answered from this node's state at once, which may be behind the group's."),

@@ -19,21 +19,26 @@ func load(tx *keyspace.Tx, items []item) {
 }
 
 func (it *item) wants(wanted []keyspace.Wanted) []keyspace.Wanted {
-	if it.entry == nil {
-		return wanted
+	switch {
+	case it.tx != nil:
+		for i := range it.tx.queue[:min(len(it.tx.queue), viewReads)] {
+			wanted = it.tx.queue[i].wants(wanted)
+		}
+	case it.entry != nil:
+		wanted = it.entry.spec.Wants(wanted, it.db, it.args)
 	}
-	return it.entry.spec.Wants(wanted, it.db, it.args)
+	return wanted
 }
 
 // readFirst is read for the first of items. If that has had to wait for the disk all the same, those behind it are rehearsed.
-func (s *session) readFirst(tx *keyspace.Tx, items []item, began time.Duration) (ended time.Duration, found keyspace.Tally) {
+func (s *session) readFirst(tx *keyspace.Tx, items []item, began time.Duration) (ended time.Duration) {
 	waits := tx.Waits()
-	ended, found = s.read(tx, &items[0], began)
+	ended = s.read(tx, &items[0], began)
 	if tx.Waits() == waits || items[0].rehearsed {
-		return ended, found
+		return ended
 	}
 	s.rehearse(tx, items[1:min(len(items), viewReads)])
-	return s.server.stopwatch(), found
+	return s.server.stopwatch()
 }
 
 // loadReads waits for what the next reads among some writes need, as the state is before these.

@@ -186,19 +186,23 @@ func TestAReplyWithoutRoomIsMadeAgain(t *testing.T) {
 	const limit = 8 << 20
 	srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
 	neverLook(srv)
-	writer, reader := dial(t, srv.Addr()), dial(t, srv.Addr())
+	writer, reader, together := dial(t, srv.Addr()), dial(t, srv.Addr()), dial(t, srv.Addr())
 	writer.do("MSET", "short", "v", "k", strings.Repeat("a", 100_000))
 	crowd := srv.exit.try(0, limit/exitShare)
 	srv.backlog.add(limit / exitShare)
 	reader.write(frame("GET", "short") + frame("GET", "k") + frame("GET", "short"))
+	together.write(frame("MULTI") + frame("GET", "short") + frame("GET", "k") + frame("EXEC"))
 	if got := reader.read(); got != `"v"` {
 		t.Errorf("before he waits he gets %.20s", got)
 	}
-	awaitHeldBack(t, srv, 1)
+	awaitHeldBack(t, srv, 2)
 	writer.want("+OK", "SET", "k", "b")
 	srv.backlog.add(-limit / exitShare)
 	srv.exit.leave(crowd)
-	if got := reader.read() + reader.read(); got != `"b""v"` || srv.Stats().Hits.Load() != 3 {
+	if got := together.read() + together.read() + together.read() + together.read(); got != `+OK+QUEUED+QUEUED["v" "b"]` {
+		t.Errorf("a transaction gets %.40s", got)
+	}
+	if got := reader.read() + reader.read(); got != `"b""v"` || srv.Stats().Hits.Load() != 5 {
 		t.Errorf("afterwards he gets %.20s, and %d keys are counted as found", got, srv.Stats().Hits.Load())
 	}
 }

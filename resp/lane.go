@@ -10,9 +10,10 @@ import "time"
 // when that is answered. What comes meanwhile would wait for the disk anyway, and in its
 // socket it wakes no thread. See "In step with the log" in DESIGN.md.
 type lane struct {
-	server *Server
-	turn   turn
-	convoy *convoy // being gathered; nil: none is
+	server   *Server
+	turn     turn
+	convoy   *convoy // being gathered; nil: none is
+	gathered int     // its commands
 
 	only     bool          // there is no other loop
 	steady   int           // convoys since the loop has served anything but short writes
@@ -52,19 +53,19 @@ func (l *lane) inStep() bool { return l.only && l.steady == steadyAfter }
 func (l *lane) breakStep() { l.steady = 0 }
 
 // gather has the writes that a connection has collected go with the next convoy. Who may pass bulk does not go with it.
-func (l *lane) gather(s *session) {
-	bulky := argBytes(s.run.items) >= bulkyWrites
+func (l *lane) gather(s *session, v volume) {
+	bulky := v.bytes >= bulkyWrites
 	if bulky || l.convoy != nil && l.convoy.bulk() != (s.bulkTurn != nil) {
 		l.send()
 	}
-	if bulky || len(s.run.items) > shortWrites {
+	if bulky || v.commands > shortWrites {
 		l.breakStep()
 	}
 	if l.convoy == nil {
-		l.convoy = l.server.newConvoy()
+		l.convoy, l.gathered = l.server.newConvoy(), 0
 	}
 	l.convoy.join(s)
-	if n := len(l.convoy.commands); bulky || n >= fullInStep || n >= fullConvoy && !l.inStep() {
+	if l.gathered += v.commands; bulky || l.gathered >= fullInStep || l.gathered >= fullConvoy && !l.inStep() {
 		l.send()
 	}
 }

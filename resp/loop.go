@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"bytes"
+
 	"github.com/parlorchat/parlor/resp/eventloop"
 	"github.com/parlorchat/parlor/storage/command"
 )
@@ -84,34 +86,20 @@ func (s *session) step() (next step) {
 	if g.failure != nil || len(g.batch) > shortBatch {
 		return stepHand
 	}
-	way := s.way(g.batch)
-	if way != wayWrite && s.lane != nil {
+	if !s.mayHurry(g.batch) {
+		return stepHand
+	}
+	s.run.current = false
+	if !s.collect(g.take()) {
+		return stepHand
+	}
+	if s.run.write {
+		return s.startWrites()
+	}
+	if s.lane != nil {
 		s.lane.breakStep()
 	}
-	switch way {
-	case wayBrief:
-		s.run.current = false
-		s.collect(g.take())
-		s.answer()
-		return stepMore
-	case wayRead:
-		s.run.current = s.localReads || s.server.store.Current()
-		s.collect(g.take())
-		if !s.run.current {
-			return s.startWhenCurrent()
-		}
-		if !s.run.readHere(s.run.items, false) {
-			return s.leave()
-		}
-		s.run.emit(s.run.items)
-		s.answer()
-		return stepMore
-	case wayWrite:
-		s.run.current = false
-		s.collect(g.take())
-		return s.start()
-	}
-	return stepHand
+	return s.startReads()
 }
 
 // stepInput reads what has come, or lets the connection rest.
@@ -134,65 +122,51 @@ func (s *session) stepInput() step {
 	return stepMore
 }
 
-// way says how the commands of a batch are carried out.
-type way uint8
-
-const (
-	wayAny   way = iota // by the goroutine of the connection, which may wait
-	wayBrief            // what concerns only the connection
-	wayRead             // reads
-	wayWrite            // writes, of which nothing need be known before they are done; reads may go with them
-)
-
-// way decides by the state of the connection, and by the commands if they are
-// all of one kind.
-func (s *session) way(batch [][][]byte) way {
+// mayHurry says whether a batch can be collected without waiting, as far as its last transaction at least: it has either what
+// is brief or commands of the Store, of which nothing need be known before they are done.
+func (s *session) mayHurry(batch [][][]byte) bool {
 	srv := s.server
 	if !s.authenticated() || s.tx.open || s.replies != replyOn || srv.paused.on.Load() {
-		return wayAny
+		return false
 	}
-	all, apart := wayAny, false
+	brief, stored := false, false
 	for _, args := range batch {
-		e := srv.catalog.find(args[0])
-		if e == nil {
-			return wayAny
-		}
-		w := e.way(s, args)
-		apart = apart || w == wayRead && !s.rides(e)
-		switch {
-		case w == wayAny, all != wayAny && w != all && (w == wayBrief || all == wayBrief):
-			return wayAny
-		case all != wayWrite:
-			all = w
-		}
-		if all == wayWrite && apart {
-			return wayAny
+		switch e, err := srv.catalog.lookup(args); {
+		case err != nil:
+			return false
+		case e.along, isExec(args):
+		case e.brief != nil && len(args) <= briefArgs && e.spec.ArityOK(len(args)) && e.brief(s, args):
+			brief = true
+		case e.local != nil, e.subs != nil, e.refusal != nil, e.spec.Prepare != nil, e.blocks(args):
+			return false
+		default:
+			stored = true
 		}
 	}
-	if all != wayBrief && (s.onlyListens() || srv.acl.doubted.Load()) {
-		return wayAny
-	}
-	return all
+	return !stored || !brief && !s.onlyListens() && !srv.acl.doubted.Load()
 }
 
-func (e *entry) way(s *session, args [][]byte) way {
-	switch {
-	case e.brief != nil && len(args) <= briefArgs && e.spec.ArityOK(len(args)) && e.brief(s, args):
-		return wayBrief
-	case e.local != nil, e.subs != nil, e.refusal != nil, e.spec.Prepare != nil, e.blocks(args):
-		return wayAny
-	case e.writes(args):
-		return wayWrite
-	}
-	return wayRead
+func isExec(args [][]byte) bool {
+	return len(args[0]) == len("EXEC") && bytes.EqualFold(args[0], []byte("EXEC"))
 }
 
-// start sends the writes that were collected on their way.
-func (s *session) start() step {
-	if !needsStore(s.run.items) { // all were refused
-		s.answer()
-		return stepMore
+// startReads answers what was collected, which are no writes, or has it wait for this node to catch up.
+func (s *session) startReads() step {
+	if items := s.run.items; needsStore(items) {
+		if s.run.current = s.localReads || s.server.store.Current(); !s.run.current {
+			return s.startWhenCurrent()
+		}
+		if !s.run.readHere(items, false) {
+			return s.leave()
+		}
 	}
+	s.run.emit(s.run.items)
+	s.answer()
+	return stepMore
+}
+
+// startWrites sends the writes that were collected on their way.
+func (s *session) startWrites() step {
 	if _, work := s.run.labour(s.run.items); work > 0 || s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items, false) < len(s.run.items) {
 		return s.leave()
 	}
@@ -207,11 +181,12 @@ func (s *session) start() step {
 			return stepMore
 		}
 	}
-	if !s.tryBulkTurn(volumeOf(s.run.items)) {
+	v := volumeOf(s.run.items)
+	if !s.tryBulkTurn(v) {
 		return s.leave()
 	}
 	if s.lane != nil {
-		s.lane.gather(s)
+		s.lane.gather(s, v)
 	} else {
 		alone := s.server.newConvoy()
 		alone.join(s)
@@ -223,10 +198,6 @@ func (s *session) start() step {
 // startWhenCurrent has what was collected, reads or writes that seem to be in vain,
 // wait for this node to catch up.
 func (s *session) startWhenCurrent() step {
-	if !needsStore(s.run.items) { // all were refused
-		s.answer()
-		return stepMore
-	}
 	if s.begin(func() func() {
 		return s.server.store.CatchUp(s.server.config.RequestTimeout, s.onCaughtUp, s.server.endTold)
 	}) {
@@ -257,7 +228,7 @@ func (s *session) halfDone() {
 	s.underWay = nil
 }
 
-// carriedOut is called with the results of what start has sent.
+// carriedOut is called with the results of what startWrites has sent.
 func (s *session) carriedOut(results []command.Result) {
 	s.endBulkTurn(results)
 	s.finish(&s.server.told, func(items []item) bool {

@@ -71,7 +71,7 @@ func (p *pause) left(writes bool) (time.Duration, <-chan struct{}) {
 // awaitResume holds a call up while a pause is on, any but those that log in and
 // that which ends it, and says whether it did. What was answered before goes out. A
 // client that goes meanwhile, or is sent away, has taken its call back: it may be
-// sent again elsewhere. Who must not wait was here before the pause: see way.
+// sent again elsewhere. Who must not wait was here before the pause: see mayHurry.
 func (s *session) awaitResume(e *entry) (held bool) {
 	p := &s.server.paused
 	if !p.on.Load() || s.guard.hurried || s.tx.open && !e.immediate || e.lower == "client|unpause" || e.spec.Is(command.NoAuth) {

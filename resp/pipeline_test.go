@@ -66,9 +66,9 @@ func TestTransactionsOfAPipelineAreProposedTogether(t *testing.T) {
 	play("INCR n, MULTI, INCR n, KEYS n, EXEC, MULTI, SELECT 1, INCR n, EXEC, MULTI, INCR n, EXEC",
 		`:7 +OK [:8 ["n"]] +OK [+OK :1] +OK [:2]`, "[[1] [2] [1] [1]]")
 	play("INCR n, MULTI, INCR n, DISCARD, MULTI, INCR n, EXEC", `:3 +OK +OK +OK [:4]`, "[[1] [1]]")
-	// One that only reads goes between writes, if it is short.
-	play("MULTI, GET n, EXEC, INCR n, MULTI, GET n, TTL n, EXEC, INCR n, MULTI, GET n, EXEC, GET n, MULTI, GET n, EXEC",
-		`+OK ["4"] :5 +OK ["5" :-1] :6 +OK ["6"] "6" +OK ["6"]`, "[[1 2 1]]")
+	// One that only reads goes with writes, if it is short.
+	play("MULTI, GET n, EXEC, MULTI, GET n, EXEC", `+OK ["4"] +OK ["4"]`, "[]")
+	play("MULTI, GET n, EXEC, INCR n, MULTI, GET n, TTL n, EXEC, INCR n", `+OK ["4"] :5 +OK ["5" :-1] :6`, "[[1 1 2 1]]")
 	play("COPY n c, MULTI, GETRANGE c 0 0, EXEC, MULTI, GET n, EXEC, DEL c", `:1 +OK ["6"] +OK ["6"] :1`, "[[1] [1 1 1]]")
 	play("INCR n, SELECT 2, INCR n, GET n, SELECT 16, SELECT 1, GET n, INCR n", `:7 +OK :1 "1" -ERR DB index is out of range +OK "7" :8`, "[[1 3 1]]")
 	// Of a client who caches, only reads that are remembered part it: in a transaction that writes, and of what it has written.
@@ -173,10 +173,10 @@ func TestAPipelineAsksTheGroupOnce(t *testing.T) {
 	store.follower = true
 	c := dial(t, startServer(t, Config{}, store).Addr())
 	for lines, want := range map[string]int{
-		"MULTI, PTTL a, GET a, EXEC, MULTI, PTTL b, GET b, EXEC, GET c": 1,
-		"GET a, PING, GET b, TIME, WATCH c, GET c, UNWATCH, DBSIZE":     1,
-		"READONLY, GET a, READWRITE, GET a, PING, GET a":                1,
-		"GET a, BLPOP queue 0.001, GET a":                               2,
+		"MULTI, GET a, EXEC, PING, MULTI, ECHO b, GET b, EXEC, GET c": 1,
+		"GET a, PING, GET b, TIME, WATCH c, GET c, UNWATCH, DBSIZE":   1,
+		"READONLY, GET a, READWRITE, GET a, PING, GET a":              1,
+		"GET a, BLPOP queue 0.001, GET a":                             2,
 	} {
 		for range 2 { // the answer does not hold for the next one
 			before := store.readIndexes

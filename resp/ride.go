@@ -141,9 +141,9 @@ func (r *run) light(items []item, patient bool) (n int) {
 	return n
 }
 
-// transactionRides says whether the open transaction is all of kinds that go with writes by themselves, and writes or
-// stands behind a write. A client that shares one connection among all that it does would else wait for the
-// disks once for each transaction. One that writes and is remembered for a cache does not go: see rememberInLog.
+// transactionRides says whether there is an open transaction that may join the commands around it. A client that
+// shares one connection among all that it does would else wait for the group once for each. One that watches
+// keys does not, nor one that writes and is remembered for a cache: see rememberInLog.
 func (s *session) transactionRides() bool {
 	tx := &s.tx
 	if !tx.open || tx.spoilt || tx.stale || len(tx.known) > 0 {
@@ -152,16 +152,13 @@ func (s *session) transactionRides() bool {
 	writes, reads := false, false
 	for i := range tx.queue {
 		it := &tx.queue[i]
-		write := it.writes()
-		if it.entry.local != nil || it.entry.spec.Prepare != nil || it.entry.blocks(it.args) || !write && !s.rides(it.entry) {
+		if it.entry.local != nil || it.entry.spec.Prepare != nil {
 			return false
 		}
+		write := it.writes()
 		writes, reads = writes || write, reads || !write
 	}
-	if writes {
-		return !reads || !s.tracks()
-	}
-	return reads && s.run.write
+	return writes != reads || writes && !s.tracks()
 }
 
 // rideTransaction takes the EXEC of one that does into the run.
@@ -172,10 +169,9 @@ func (s *session) rideTransaction(e *entry, args [][]byte) {
 		s.run.keep(command.Fail(err))
 		return
 	}
-	tx.placeCommands(s.dbIndex())
-	s.track(tx.queue)
-	tx.compose()
-	tx.onlyReads = !tx.writes()
+	if !tx.onlyReads {
+		tx.compose()
+	}
 	s.run.join(item{entry: e, args: args, tx: tx}, !tx.onlyReads)
 	s.run.reads = s.run.reads || slices.ContainsFunc(tx.queue, func(it item) bool { return !it.writes() })
 }
@@ -190,7 +186,7 @@ func (r *run) inParts(items []item) {
 		}
 		part := rest[:n]
 		if !write {
-			r.readPart(part)
+			r.readAndEmit(part)
 			rest = rest[n:]
 			continue
 		}
@@ -203,37 +199,6 @@ func (r *run) inParts(items []item) {
 		rest = rest[len(part):]
 	}
 	r.items = items[:0]
-}
-
-// readPart carries out reads, and transactions of them, without the log, and emits the replies.
-func (r *run) readPart(items []item) {
-	for len(items) > 0 {
-		n := 0
-		for n < len(items) && items[n].tx == nil {
-			n++
-		}
-		if n > 0 {
-			r.s.keepPace(0)
-			r.read(items[:n])
-		} else {
-			n = 1
-			r.readTransaction(&items[0])
-		}
-		r.emit(items[:n])
-		items = items[n:]
-	}
-}
-
-func (r *run) readTransaction(it *item) {
-	s := r.s
-	if s.awaitRoomFor(it.tx.queue); s.broken {
-		it.reply = noReply
-		return
-	}
-	it.reply = s.execReply(it.tx, s.execReads(it.tx))
-	for i := range it.tx.queue {
-		it.took += it.tx.queue[i].took
-	}
 }
 
 // nextPart says how many items go together, from the first on, and whether through the log.

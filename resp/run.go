@@ -18,8 +18,8 @@ const viewReads = 32
 const viewTime = 200 * time.Microsecond
 
 // run collects neighbouring commands of a pipeline that go the same way:
-// writes, to be proposed in one call, or reads, to share one ReadIndex. Reads
-// between writes go with them if they are short, and so do transactions (ride.go). Their replies come out
+// writes, to be proposed in one call, or reads, to share one ReadIndex. A transaction is one
+// or the other. Reads between writes go with them if they are short (ride.go). Their replies come out
 // in the order in which the commands came in.
 type run struct {
 	s     *session
@@ -56,8 +56,9 @@ type item struct {
 	args  [][]byte
 	reply command.Reply
 	took  time.Duration
-	work  int64        // of its request in the log
-	tx    *transaction // of an EXEC that goes with writes
+	work  int64          // of its request in the log
+	found keyspace.Tally // of a read: for countLookups, if its reply stands
+	tx    *transaction   // of an EXEC
 
 	tracked   bool // what it reads is remembered
 	begins    bool // it is the first command of a request
@@ -75,14 +76,6 @@ func (it *item) writes() bool {
 func (it *item) argBytes() (n int) {
 	for _, arg := range it.args {
 		n += len(arg)
-	}
-	return n
-}
-
-// argBytes is how long all arguments of some commands are.
-func argBytes(items []item) (n int) {
-	for i := range items {
-		n += items[i].argBytes()
 	}
 	return n
 }
@@ -133,7 +126,14 @@ func (r *run) flush() {
 		r.inParts(r.items)
 		return
 	}
-	r.readPart(r.items)
+	r.readAndEmit(r.items)
+}
+
+// readAndEmit carries out reads that do not go with writes.
+func (r *run) readAndEmit(items []item) {
+	r.s.keepPace(0)
+	r.read(items)
+	r.emit(items)
 }
 
 // emit emits the replies of what was carried out.
@@ -151,6 +151,9 @@ func (r *run) emit(items []item) {
 func (r *run) emitOne(it *item) {
 	if it.reply.Kind == kindNoReply {
 		return
+	}
+	if it.tx != nil {
+		it.reply = r.s.conclude(it.tx, it.reply)
 	}
 	if it.entry != nil {
 		r.s.note(it.entry, it.args, it.took, it.reply)
@@ -213,6 +216,9 @@ func (p *proposal) add(items []item) (n int) {
 			continue
 		}
 		if it.tx != nil {
+			if it.tx.onlyReads { // most of these never get here
+				it.tx.compose()
+			}
 			p.requests = append(p.requests, it.tx.request)
 			it.begins, open = true, false
 			n++
@@ -263,7 +269,7 @@ func (r *run) take(items []item, results []command.Result) {
 			took = res.Took / time.Duration(max(1, len(res.Replies)))
 		}
 		if it.work = res.Work; it.tx != nil {
-			it.reply, it.took = r.s.execReply(it.tx, it.tx.take(res)), res.Took
+			it.reply, it.took = it.tx.take(res), res.Took
 			continue
 		}
 		it.took = took
@@ -469,14 +475,16 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 	expect(tx, r.reading)
 	entered := r.s.server.stopwatch()
 	began := entered
-	var found keyspace.Tally
 	for r.ran = 0; r.ran < len(r.reading) && r.ran < viewReads && r.held <= mostHeld && began-entered < viewTime; r.ran++ {
 		it := &r.reading[r.ran]
 		if it.entry == nil {
 			continue
 		}
+		if it.tx != nil && len(it.tx.queue) > viewReads {
+			return nil
+		}
 		tx.Forget()
-		if !tx.Within(shortWalk, func() { began, found = r.s.read(tx, it, began) }) || r.s.presumed(tx) {
+		if !tx.Within(shortWalk, func() { began = r.s.read(tx, it, began) }) || r.s.presumed(tx) {
 			return nil
 		}
 		size := it.reply.Size()
@@ -486,7 +494,7 @@ func (r *run) readViewed(tx *keyspace.Tx) error {
 				return nil
 			}
 		}
-		r.s.countLookups(tx, it, found)
+		r.s.countLookups(tx, it)
 		r.held += size
 	}
 	return nil
@@ -500,31 +508,38 @@ func (r *run) readLong(items []item) error {
 			load(tx, items[:min(len(items), viewReads)])
 		}
 		it := &items[0]
-		_, found := r.s.readFirst(tx, items, r.s.server.stopwatch())
+		r.s.readFirst(tx, items, r.s.server.stopwatch())
 		if r.s.presumed(tx) {
 			return errPresumed
 		}
-		r.s.countLookups(tx, it, found)
+		r.s.countLookups(tx, it)
 		r.held += it.reply.Size()
 		return nil
 	})
 }
 
-// read runs one read command, which counts from began on, and tells when it
-// ended, both by the stopwatch. What it has found is for countLookups, if its reply stands.
-func (s *session) read(tx *keyspace.Tx, it *item, began time.Duration) (ended time.Duration, found keyspace.Tally) {
+// read runs one read command or a transaction of them, which counts from began on, and tells when it
+// ended, both by the stopwatch.
+func (s *session) read(tx *keyspace.Tx, it *item, began time.Duration) (ended time.Duration) {
+	if it.tx != nil {
+		return s.readTogether(tx, it, began)
+	}
 	tx.Select(it.entry.spec.Database(it.db))
 	s.tx.reads(tx, it)
 	tx.Tally() // of the command before
 	it.reply = s.call(tx, it.entry, it.args)
-	found = lookups(tx, it)
+	it.found = lookups(tx, it)
 	ended = s.server.stopwatch()
 	it.took = ended - began
-	return ended, found
+	return ended
 }
 
-func (s *session) countLookups(tx *keyspace.Tx, it *item, found keyspace.Tally) {
-	s.server.stats.looked(found)
+func (s *session) countLookups(tx *keyspace.Tx, it *item) {
+	if it.tx != nil {
+		s.countTogether(tx, it)
+		return
+	}
+	s.server.stats.looked(it.found)
 	s.server.events.missed(tx, it)
 }
 

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -118,19 +119,25 @@ func (s *session) idle() time.Duration {
 }
 
 // collect is the first half of serve: what it leaves to be carried out stands
-// in run, which knows already whether this node is current.
-func (s *session) collect(batch [][][]byte) {
+// in run. Who must not wait gives the batch back to the guard from an EXEC on that
+// would, and is told false.
+func (s *session) collect(batch [][][]byte) (all bool) {
 	s.leaderless = false
 	s.lastUsed.Store(int64(s.server.stopwatch()))
 	s.serving.Store(true)
 	s.holdInvalidations()
-	for _, args := range batch {
+	for i, args := range batch {
 		if s.broken {
 			break
+		}
+		if s.guard.hurried && isExec(args) && !s.transactionRides() {
+			s.guard.batch = slices.Delete(batch, 0, i)
+			return false
 		}
 		s.dispatch(args)
 	}
 	s.guard.reuse(batch)
+	return true
 }
 
 // answer is the second half of serve.

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -13,12 +12,11 @@ import (
 )
 
 var (
-	errNestedMulti   = command.Errorf("ERR", "MULTI calls can not be nested")
-	errWatchInside   = command.Errorf("ERR", "WATCH inside MULTI is not allowed")
-	errExecAlone     = command.Errorf("ERR", "EXEC without MULTI")
-	errDiscardAlone  = command.Errorf("ERR", "DISCARD without MULTI")
-	errExecAbort     = command.Errorf("EXECABORT", "Transaction discarded because of previous errors.")
-	errWatchConflict = errors.New("a watched key has changed")
+	errNestedMulti  = command.Errorf("ERR", "MULTI calls can not be nested")
+	errWatchInside  = command.Errorf("ERR", "WATCH inside MULTI is not allowed")
+	errExecAlone    = command.Errorf("ERR", "EXEC without MULTI")
+	errDiscardAlone = command.Errorf("ERR", "DISCARD without MULTI")
+	errExecAbort    = command.Errorf("EXECABORT", "Transaction discarded because of previous errors.")
 )
 
 // execAborted is the answer to an EXEC that is refused for a reason of its own.
@@ -37,10 +35,10 @@ type transaction struct {
 	keys    int                   // bytes that both take, roughly
 	stale   bool                  // a watched key was another one when it was read, or could not be looked at
 
-	// Of one that may go to the log, after EXEC:
-	request   command.Request
-	sent      []*item // whose commands that has
-	onlyReads bool    // it goes there only with writes (ride.go)
+	// After EXEC:
+	onlyReads bool            // so it is carried out as a read is
+	request   command.Request // if it goes to the log
+	sent      []*item         // whose commands that has
 }
 
 // watchedKey is a key of a database.
@@ -209,57 +207,77 @@ func (s *session) unwatch([][]byte) (command.Reply, error) {
 // exec carries out what was queued: in one log entry if any of it writes, at
 // one instant of this node's state if all of it reads. What concerns only the
 // connection runs afterwards; the replies stand in the order of the queue.
-func (s *session) exec([][]byte) (command.Reply, error) {
+func (s *session) exec(args [][]byte) (command.Reply, error) {
 	if !s.tx.open {
 		return command.Reply{}, errExecAlone
 	}
 	tx, err := s.endTx()
 	switch {
 	case err != nil:
+		return command.Reply{}, err
 	case tx.stale:
-		err = errWatchConflict
-	default:
-		tx.placeCommands(s.dbIndex())
-		s.track(tx.queue)
-		err = s.execStore(tx)
+		return command.NullArray(), nil
+	case tx.onlyReads:
+		return s.conclude(tx, s.execReads(tx, args)), nil
 	}
-	return s.execReply(tx, err), nil
+	return s.conclude(tx, s.execWrites(tx)), nil
 }
 
-// endTx closes the open transaction and gives it, and why it must not be carried out.
+// endTx closes the open transaction and gives it, ready to be carried out, or says why it must not be.
 func (s *session) endTx() (*transaction, error) {
 	tx, err := s.tx, error(errExecAbort)
 	if !tx.spoilt {
 		err = s.permitQueue(tx.queue) // while it is open: ACL LOG tells that it was one
 	}
-	s.closeTx()
-	return &tx, err
-}
-
-// execReply is the answer to EXEC, when the Store has done its part or err says why not. It carries
-// out what concerns the connection and the server.
-func (s *session) execReply(tx *transaction, err error) command.Reply {
-	if errors.Is(err, errWatchConflict) {
-		return command.NullArray()
+	if s.closeTx(); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return command.Fail(err)
-	}
-	replies := make([]command.Reply, 0, len(tx.queue))
+	tx.placeCommands(s.dbIndex())
+	s.track(tx.queue)
+	tx.onlyReads = true
 	for i := range tx.queue {
 		it := &tx.queue[i]
 		if it.entry.local != nil {
+			continue
+		}
+		if rest, _, err := withoutBlock(it.args); err == nil && it.entry.pop == nil && it.entry.blocks(it.args) {
+			it.args = rest // nothing waits inside a transaction
+		}
+		tx.onlyReads = tx.onlyReads && !it.writes()
+	}
+	return &tx, nil
+}
+
+// conclude gives the answer to EXEC, when the Store has done its part: stored has an element for each command,
+// or says why none was carried out. It counts them, and carries out those of the connection and the server.
+func (s *session) conclude(tx *transaction, stored command.Reply) command.Reply {
+	if stored.Kind != command.KindArray {
+		return stored
+	}
+	replies := stored.Elems[:0]
+	for i, reply := range stored.Elems {
+		it := &tx.queue[i]
+		if it.entry.local != nil {
 			began := time.Now()
-			it.reply = s.execLocal(it)
+			reply = s.execLocal(it)
 			it.took = time.Since(began)
 		}
-		s.note(it.entry, it.args, it.took, it.reply)
-		if it.reply.Kind != kindNoReply {
-			replies = append(replies, it.reply)
+		s.note(it.entry, it.args, it.took, reply)
+		if reply.Kind != kindNoReply {
+			replies = append(replies, reply)
 		}
 	}
 	s.trackLate(tx.queue)
 	return command.Array(replies...)
+}
+
+// replies are those that its commands have, for conclude.
+func (t *transaction) replies() command.Reply {
+	all := make([]command.Reply, len(t.queue))
+	for i := range t.queue {
+		all[i] = t.queue[i].reply
+	}
+	return command.Array(all...)
 }
 
 // trackLate is for CLIENT TRACKING in a transaction. The commands behind it were carried out before
@@ -297,26 +315,6 @@ func (s *session) execLocal(it *item) command.Reply {
 	return reply
 }
 
-// execStore carries out the part of a transaction that concerns the Store.
-func (s *session) execStore(tx *transaction) error {
-	write := false
-	for i := range tx.queue {
-		it := &tx.queue[i]
-		if it.entry.local != nil {
-			continue
-		}
-		if rest, _, err := withoutBlock(it.args); err == nil && it.entry.pop == nil && it.entry.blocks(it.args) {
-			it.args = rest // nothing waits inside a transaction
-		}
-		write = write || it.writes()
-	}
-	if write {
-		return s.execWrites(tx)
-	}
-	s.awaitRoomFor(tx.queue)
-	return s.execReads(tx)
-}
-
 // compose makes one request of the transaction. A command that Prepare
 // rejects is answered with its error and left out, as one that fails in the
 // state machine does not stop the others.
@@ -349,24 +347,24 @@ func (t *transaction) compose() {
 	t.request, t.sent = req, sent
 }
 
-// take gives the commands of the request their replies, or says why they have none.
-func (t *transaction) take(res command.Result) error {
+// take gives the commands of the request their replies, and all of them or why they have none.
+func (t *transaction) take(res command.Result) command.Reply {
 	switch {
 	case res.Err != nil:
-		return requestError(res.Err, !t.onlyReads)
-	case len(res.Replies) != len(t.sent):
-		return errWatchConflict
+		return command.Fail(requestError(res.Err, !t.onlyReads))
+	case len(res.Replies) != len(t.sent): // a watched key has changed
+		return command.NullArray()
 	}
 	for i, it := range t.sent {
 		it.reply, it.took = res.Replies[i], res.Took
 	}
-	return nil
+	return t.replies()
 }
 
 // execWrites proposes the transaction by itself.
-func (s *session) execWrites(tx *transaction) error {
+func (s *session) execWrites(tx *transaction) command.Reply {
 	if tx.compose(); len(tx.sent) == 0 {
-		return nil
+		return tx.replies()
 	}
 	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{}
 	refusal := s.run.inTurn(exec, tx.queue, func() {
@@ -384,86 +382,57 @@ func (s *session) execWrites(tx *transaction) error {
 		res.Err = refusal
 	}
 	s.waited += time.Since(began) - res.Took
-	if err := tx.take(res); err != nil {
-		return err
+	stored := tx.take(res)
+	if stored.Kind == command.KindArray {
+		s.run.current = true
+		s.run.learn(tx.queue)
+		s.server.stats.looked(res.Looked)
 	}
-	s.run.current = true
-	s.run.learn(tx.queue)
-	s.server.stats.looked(res.Looked)
-	return nil
+	return stored
 }
 
-// execReads runs a transaction that only reads at one instant, which is also
-// the one at which the watched keys are looked at.
-func (s *session) execReads(tx *transaction) error {
+// execReads runs a transaction that only reads by itself.
+func (s *session) execReads(tx *transaction, args [][]byte) command.Reply {
 	if len(tx.watches) == 0 && !needsTx(tx.queue) {
-		return nil
+		return tx.replies()
 	}
-	if err := s.catchUp(); err != nil {
-		return storeError(err, command.ErrUnconfirmed)
-	}
-	s.remember(tx.queue)
-	done := false
-	var err error
-	if len(tx.queue) <= viewReads {
-		err = s.server.store.View(func(view *keyspace.Tx) (err error) {
-			var found []keyspace.Tally
-			if done = view.Within(shortWalk, func() { found, err = s.readTogether(view, tx) }); done {
-				s.countTogether(view, tx, found)
-			}
-			return err
-		})
-	}
-	if !done && err == nil || errors.Is(err, errPresumed) {
-		err = s.walk(tx.queue, func(view *keyspace.Tx) error {
-			found, err := s.readTogether(view, tx)
-			s.countTogether(view, tx, found)
-			return err
-		})
-	}
-	if errors.Is(err, errWatchConflict) {
-		return err
-	}
-	if err != nil {
-		return storeError(err, command.ErrUnconfirmed)
-	}
-	return nil
+	exec := []item{{entry: s.server.catalog.find(args[0]), args: args, tx: tx}}
+	s.keepPace(0)
+	s.run.read(exec)
+	return exec[0].reply
 }
 
-// readTogether reads all that was queued, and tells what each command has found.
-func (s *session) readTogether(view *keyspace.Tx, tx *transaction) (found []keyspace.Tally, err error) {
-	if !command.Unchanged(view, tx.watches) {
-		return nil, errWatchConflict
+// readTogether is read for a transaction: all of it at one instant, which is also the one at which the watched keys are looked at.
+func (s *session) readTogether(view *keyspace.Tx, exec *item, began time.Duration) (ended time.Duration) {
+	if !command.Unchanged(view, exec.tx.watches) {
+		exec.reply = command.NullArray()
+		return began
 	}
-	found = make([]keyspace.Tally, len(tx.queue))
-	began := s.server.stopwatch()
-	size := 0
-	for i := range tx.queue {
-		view.LoadAhead(i, len(tx.queue), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted { return tx.queue[i].wants(wanted) })
-		it := &tx.queue[i]
-		switch {
+	queue := exec.tx.queue
+	replies, size, ended := make([]command.Reply, len(queue)), 0, began
+	for i := range queue {
+		view.LoadAhead(i, len(queue), func(wanted []keyspace.Wanted, i int) []keyspace.Wanted { return queue[i].wants(wanted) })
+		switch it := &queue[i]; {
 		case it.entry.local != nil:
 		case size > keyspace.MaxReply: // the client gets all replies in one
-			it.reply = command.Fail(command.ErrReplyTooLarge)
+			replies[i], it.found = command.Fail(command.ErrReplyTooLarge), keyspace.Tally{}
 		default:
 			view.Forget()
-			began, found[i] = s.readFirst(view, tx.queue[i:], began)
-			size += it.reply.Size()
+			ended = s.readFirst(view, queue[i:], ended)
+			replies[i], it.reply = it.reply, command.Reply{} // they may be thrown away
+			size += replies[i].Size()
 		}
 	}
-	if s.presumed(view) {
-		return nil, errPresumed
-	}
-	return found, nil
+	exec.reply, exec.took = command.Array(replies...), ended-began
+	return ended
 }
 
-// countTogether counts what was found, of a transaction that was not ended in the
-// middle to be begun again. There is nothing to count of one that was not read.
-func (s *session) countTogether(view *keyspace.Tx, tx *transaction, found []keyspace.Tally) {
-	for i := range found {
-		if it := &tx.queue[i]; it.entry.local == nil {
+// countTogether is countLookups for a transaction.
+func (s *session) countTogether(view *keyspace.Tx, exec *item) {
+	for i := range exec.reply.Elems {
+		if it := &exec.tx.queue[i]; it.entry.local == nil {
 			view.Select(it.entry.spec.Database(it.db))
-			s.countLookups(view, it, found[i])
+			s.countLookups(view, it)
 		}
 	}
 }

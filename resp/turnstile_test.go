@@ -18,7 +18,7 @@ func TestEachKindOfClientHasItsTurnstile(t *testing.T) {
 	}{
 		{"a stranger's command", frame("PING"), false, "strangers"},
 		{"a stranger's empty lines", "\r\n\r\n", false, "strangers"},
-		{"a command that the loop does not serve", frame("MULTI"), true, "singles"},
+		{"a command that the loop does not serve", frame("CLIENT", "GETNAME"), true, "singles"},
 		{"a pipeline", frame("MULTI") + strings.Repeat(frame("CLIENT", "GETNAME"), 2), true, "pipelines"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

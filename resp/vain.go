@@ -40,7 +40,7 @@ func (r *run) seemVain(items []item) bool {
 			return false
 		}
 	}
-	return argBytes(items) <= tryBytes
+	return volumeOf(items).bytes <= tryBytes
 }
 
 // inVain carries out writes on the state that this node has, as long as they

@@ -96,7 +96,7 @@ func main() {
 		case *caches:
 			compare = func() error { return compareFollowed(only, *rounds, time.Duration(*seconds)*time.Second) }
 		case *turns:
-			compare = func() error { return compareTurns(*rounds, time.Duration(*seconds)*time.Second) }
+			compare = func() error { return compareTurns(only, *rounds, time.Duration(*seconds)*time.Second) }
 		}
 		end(besideRedis(*binary, *group, func(string) error { return compare() }))
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -59,15 +60,18 @@ func allTurns() []turns {
 	for _, n := range []int{1, 50} {
 		all = append(all, turns{"pipelines of `ZINCRBY` and `ZREVRANK`, 32 times", n, ranks, 64, 32 * 3, nil, nil})
 	}
-	limiter := func(client int) (b []byte) {
-		for i := range 16 {
-			counter := fmt.Sprintf("calls:%d:%d", client, i)
-			b = slices.Concat(b, command("MULTI"), command("INCR", counter), command("EXPIRE", counter, "60"), command("EXEC"))
+	limiter := func(transactions int) func(int) []byte {
+		return func(client int) (b []byte) {
+			for i := range transactions {
+				counter := fmt.Sprintf("calls:%d:%d", client, i)
+				b = slices.Concat(b, command("MULTI"), command("INCR", counter), command("EXPIRE", counter, "60"), command("EXEC"))
+			}
+			return b
 		}
-		return b
 	}
 	for _, n := range []int{1, 50} {
-		all = append(all, turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter, 16, 16 * 6, nil, nil})
+		all = append(all, turns{"a transaction of `INCR` and `EXPIRE`", n, limiter(1), 1, 6, nil, nil},
+			turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter(16), 16, 16 * 6, nil, nil})
 	}
 	for _, n := range []int{1, 16, 64} {
 		all = append(all, turns{"workers that take with `BLPOP`", n, take, 1, 5, push, nil})
@@ -76,9 +80,12 @@ func allTurns() []turns {
 }
 
 // compareTurns prints how many commands a second are carried out.
-func compareTurns(rounds int, duration time.Duration) error {
+func compareTurns(only *regexp.Regexp, rounds int, duration time.Duration) error {
 	fmt.Printf("| | clients | parlor | redis | parlor is |\n|---|---:|---:|---:|---:|\n")
 	for _, t := range allTurns() {
+		if !only.MatchString(t.name) {
+			continue
+		}
 		p, r, err := besides(rounds, func(addr string) (float64, error) { return t.run(addr, duration) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)

@@ -35,7 +35,7 @@ type roomReport struct {
 }
 
 // Alarms are those that are on, by member. While there is one, Propose refuses
-// with command.ErrNoSpace what has not the flag WhenFull.
+// with command.ErrNoSpace the writes that have not the flag WhenFull.
 func (n *Node) Alarms() []Alarm {
 	if a := n.alarms.Load(); a != nil {
 		return *a
@@ -169,7 +169,7 @@ func (n *Node) makesRoom(r *command.Request) bool {
 			return false // is refused for what it is
 		}
 		spec := n.opt.Table.Find(args[0])
-		return spec != nil && !spec.Is(command.WhenFull) && !ownKeys(spec.Keys(args))
+		return spec != nil && !spec.Is(command.ReadOnly) && !spec.Is(command.WhenFull) && !ownKeys(spec.Keys(args))
 	})
 }
 

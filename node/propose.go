@@ -37,7 +37,7 @@ func (n *Node) Propose(ctx context.Context, reqs []command.Request) []command.Re
 // whose results came at the same time have been told as well. Nothing of the requests
 // is looked at once done is called.
 func (n *Node) Submit(reqs []command.Request, limit time.Duration, done func([]command.Result), after func()) (giveUp func()) {
-	if len(reqs) == 0 || n.admits() != nil || n.Unlinked() != nil || len(n.Alarms()) > 0 || n.full() {
+	if len(reqs) == 0 || n.admits() != nil || n.RefusesWrites() || n.full() {
 		return nil
 	}
 	started := time.Now()
@@ -50,6 +50,9 @@ func (n *Node) Submit(reqs []command.Request, limit time.Duration, done func([]c
 	}
 	return func() { n.pending.giveUp(c) }
 }
+
+// RefusesWrites says whether Propose refuses all writes, or all that store more, while reads are served.
+func (n *Node) RefusesWrites() bool { return n.Unlinked() != nil || len(n.Alarms()) > 0 }
 
 // count is told of every request that was taken in.
 func (n *Node) count(started time.Time, results []command.Result) {

@@ -119,6 +119,8 @@ func (f *fakeStore) CatchUp(limit time.Duration, done func(error), after func())
 	return cancel
 }
 
+func (f *fakeStore) RefusesWrites() bool { return false }
+
 func (f *fakeStore) Stale() bool { return f.stale.Load() }
 
 func (f *fakeStore) Leader() string {

@@ -15,11 +15,11 @@ import (
 // carries them out when it comes to them. Others pass over them.
 
 // rides says whether a read is of a kind that may go with writes: it names its keys, and
-// nobody need know of it but the client.
+// nobody need know of it but the client. None does while it would be refused with them.
 func (s *session) rides(e *entry) bool {
 	spec := e.spec
 	return (spec.First > 0 || e.movable != nil) && !spec.Is(command.Write) && !spec.Is(command.Module) &&
-		len(s.tx.known) == 0 && s.server.events.chosen()&redis.EventMiss == 0
+		len(s.tx.known) == 0 && s.server.events.chosen()&redis.EventMiss == 0 && !s.server.store.RefusesWrites()
 }
 
 // Whether a read is short is found out by running it on the state as it is before the writes.

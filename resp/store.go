@@ -33,6 +33,8 @@ type Store interface {
 	Leader() string
 	// Stale says whether others may know of changes that this node will not hear of soon.
 	Stale() bool
+	// RefusesWrites says whether Propose refuses all writes, or all that store more, while reads are served.
+	RefusesWrites() bool
 	// Current says whether ReadIndex would return at once.
 	Current() bool
 	// CatchUp is ReadIndex for who does not wait: done is called with its error,

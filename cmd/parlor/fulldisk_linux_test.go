@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -111,6 +113,7 @@ func (f *fullDisk) groupIsReadOnly() {
 		if err := client.Expire(f.t.Context(), fillingKey(0), 1e18).Err(); err != nil {
 			f.t.Errorf("%s: EXPIRE: %v", m.name, err)
 		}
+		f.pipelinesGoOn(m)
 		_ = client.Close()
 
 		page := map[string]any{"site": "demo", "url": "https://shop.example.com/"}
@@ -129,6 +132,23 @@ func (f *fullDisk) groupIsReadOnly() {
 	out, err := parlor(f.t.Context(), "status", "--data-dir", f.g.members[0].dataDir)
 	if err != nil || !strings.Contains(string(out), "is short of room since") || !strings.Contains(string(out), "the disk of "+f.small.dataDir) {
 		f.t.Errorf("status (%v) tells\n%s", err, out)
+	}
+}
+
+// pipelinesGoOn: neither a read nor a removal is refused for what is sent with it.
+func (f *fullDisk) pipelinesGoOn(m *member) {
+	f.t.Helper()
+	c := dialRaw(f.t, m.resp)
+	defer c.close()
+	const sent = "EXISTS none\r\nSET none x\r\nEXISTS none\r\nDEL none\r\nMULTI\r\nEXISTS none\r\nDEL none\r\nEXEC\r\n"
+	if _, err := io.WriteString(c.conn, sent); err != nil {
+		f.t.Fatal(err)
+	}
+	answers := bufio.NewScanner(c.conn)
+	for i, want := range []string{":0", "-NOSPACE ", ":0", ":0", "+OK", "+QUEUED", "+QUEUED", "*2", ":0", ":0"} {
+		if !answers.Scan() || !strings.HasPrefix(answers.Text(), want) {
+			f.t.Fatalf("%s: line %d of the answers to a pipeline is %q, want %s", m.name, i+1, answers.Text(), want)
+		}
 	}
 }
 

@@ -131,6 +131,7 @@ func (s *session) collect(batch [][][]byte) (all bool) {
 			break
 		}
 		if s.guard.hurried && isExec(args) && !s.transactionRides() {
+			s.tell()
 			s.guard.batch = slices.Delete(batch, 0, i)
 			return false
 		}

@@ -140,6 +140,7 @@ func TestACrowdGetsItsRepliesInTurn(t *testing.T) {
 		"long transactions":         {size: each / 4, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
 		"short transactions":        {size: 100_000, command: frame("MULTI") + get + frame("EXEC"), before: "+OK\r\n+QUEUED\r\n*1\r\n"},
 		"writes, one at a time":     {size: 100_000, command: frame("GETEX", "k", "EX", "1000"), apart: true},
+		"values between writes":     {size: 100_000, command: frame("SET", "short", "v") + get, before: "+OK\r\n"},
 		"writes in a pipeline":      {size: 100_000, command: frame("GETEX", "k", "EX", "1000")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -204,6 +205,24 @@ func TestAReplyWithoutRoomIsMadeAgain(t *testing.T) {
 	}
 	if got := reader.read() + reader.read(); got != `"b""v"` || srv.Stats().Hits.Load() != 5 {
 		t.Errorf("afterwards he gets %.20s, and %d keys are counted as found", got, srv.Stats().Hits.Load())
+	}
+}
+
+// Reads that go with writes cannot be made again: all wait for room before the log.
+func TestReadsAmongWritesWaitForRoom(t *testing.T) {
+	t.Parallel()
+	const limit = 8 << 20
+	srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
+	neverLook(srv)
+	c, other, page := dial(t, srv.Addr()), dial(t, srv.Addr()), strings.Repeat("p", 100_000)
+	other.do("SET", "page", page)
+	crowd := srv.exit.try(0, limit/exitShare)
+	c.write(frame("INCR", "n") + frame("GET", "page") + frame("INCR", "n"))
+	awaitHeldBack(t, srv, 1)
+	other.want("nil", "GET", "n")
+	srv.exit.leave(crowd)
+	if got := c.read() + c.read() + c.read(); got != `:1"`+page+`":2` {
+		t.Errorf("afterwards he gets %.20s", got)
 	}
 }
 

@@ -68,11 +68,21 @@ func eachAnswering(items []item, fn func(*item)) {
 	}
 }
 
-// forecast is how many bytes of data the writes among items are expected to answer.
+// forecast is how many bytes of data the writes among items, and the reads that go with them, are expected to answer.
 func (r *run) forecast(items []item) (bytes int) {
+	bytes = expected(items)
 	eachAnswering(items, func(it *item) {
 		bytes = min(bytes+max(r.answered, int(it.entry.answered.Load())), mostForecast)
 	})
+	return bytes
+}
+
+func expected(items []item) (bytes int) {
+	for i := range items {
+		if bytes += items[i].expects; items[i].tx != nil {
+			bytes += expected(items[i].tx.queue)
+		}
+	}
 	return bytes
 }
 

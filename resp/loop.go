@@ -167,7 +167,7 @@ func (s *session) startReads() step {
 
 // startWrites sends the writes that were collected on their way.
 func (s *session) startWrites() step {
-	if _, work := s.run.labour(s.run.items); work > 0 || s.run.forecast(s.run.items) >= fewReplies || s.run.reads && s.run.light(s.run.items, false) < len(s.run.items) {
+	if _, work := s.run.labour(s.run.items); work > 0 || s.run.reads && s.run.light(s.run.items, false) < len(s.run.items) || s.run.forecast(s.run.items) >= fewReplies {
 		return s.leave()
 	}
 	s.remember(s.run.items)

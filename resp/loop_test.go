@@ -155,7 +155,7 @@ func TestMessagesToFewAndToMany(t *testing.T) {
 func TestWaysToTheStore(t *testing.T) {
 	t.Parallel()
 	many := func(n int, args ...string) string { return strings.Repeat(frame(args...), n) }
-	long := strings.Repeat("x", lightReply+1)
+	long := strings.Repeat("x", fewReplies)
 	for _, tc := range []struct {
 		name                         string
 		before                       []string // commands, their arguments separated by spaces

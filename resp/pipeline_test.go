@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
@@ -89,12 +90,13 @@ func TestHowFarReadsGoWithWrites(t *testing.T) {
 	c := dial(t, srv.Addr())
 	c.do(append([]string{"RPUSH", "long"}, make([]string, 2*lightRows)...)...)
 	c.do("HSET", "h", "f", "v")
-	c.do("SET", "large", strings.Repeat("x", lightReply+1))
+	c.do("MSET", "page", strings.Repeat("x", longReply/10), "large", strings.Repeat("x", lightRows*storage.RowBytes))
 	many := func(n int, lines string) string { return strings.Repeat(lines+", ", n) }
 	for _, tc := range []struct{ lines, want string }{
 		{"INCR n, HGETALL h, MGET n h, LRANGE long 0 9, INCR n, XREAD STREAMS s 0, ZRANK z m, INCR n", "[8]"},
 		{"INCR n, HGETALL h, INCR n, LRANGE long 0 -1, HGETALL h, INCR n, HGETALL h, INCR n", "[3 3]"},
 		{"INCR n, GET large, INCR n", "[1 1]"},
+		{many(12, "INCR n, GET page") + "INCR n", "[19 6]"},
 		{"INCR n, DBSIZE, INCR n, SORT long LIMIT 0 0, INCR n", "[1 1 1]"},
 		{"SUNIONSTORE t a b, SCARD t, INCR n, SMEMBERS t, INCR n, DEL a b, SMEMBERS t, INCR n", "[3 5]"},
 		{"INCR n, MULTI, INCR n, HGETALL h, EXEC, MULTI, INCR n, LRANGE long 0 -1, EXEC, INCR n", "[3 2 1]"},

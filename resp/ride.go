@@ -26,9 +26,8 @@ func (s *session) rides(e *entry) bool {
 // Another client's write may come in between and make it long; then it holds up this node's
 // state machine, once, as a long read in a transaction does.
 const (
-	// lightRows is how many rows a read that goes with writes looks at at most, and
-	// lightReply how many bytes it answers: all are in memory before the client is sent
-	// the first.
+	// lightRows is how many rows a read that goes with writes looks at at most. All replies are in memory before
+	// the client is sent the first: those of more than lightReply bytes are forecast, and come to a longReply at most.
 	lightRows  = 256
 	lightReply = 4 << 10
 
@@ -46,6 +45,7 @@ type ride struct {
 	s      *session
 	reads  int
 	bytes  int  // of all arguments
+	large  int  // bytes of the replies that are forecast
 	growth int  // if each read of several elements were to answer all those before it
 	fills  bool // a write may put more into a key than its arguments hold, as RENAME does
 
@@ -101,7 +101,14 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 	tx.Forget()
 	tx.Select(it.db)
 	var reply command.Reply
-	return tx.Within(lightRows, func() { reply = d.s.call(tx, e, it.args) }) && reply.Size() <= lightReply
+	if !tx.Within(lightRows, func() { reply = d.s.call(tx, e, it.args) }) {
+		return false
+	}
+	if it.expects = reply.Size(); it.expects <= lightReply {
+		it.expects = 0
+	}
+	d.large += it.expects
+	return d.large <= longReply
 }
 
 // mayFill says whether a write may give a key many elements that others have.

@@ -51,14 +51,15 @@ type run struct {
 
 // item is one command of a run, or the reply to one.
 type item struct {
-	entry *entry // nil: there is only the reply
-	db    uint8  // database that it runs in
-	args  [][]byte
-	reply command.Reply
-	took  time.Duration
-	work  int64          // of its request in the log
-	found keyspace.Tally // of a read: for countLookups, if its reply stands
-	tx    *transaction   // of an EXEC
+	entry   *entry // nil: there is only the reply
+	db      uint8  // database that it runs in
+	args    [][]byte
+	reply   command.Reply
+	took    time.Duration
+	work    int64          // of its request in the log
+	found   keyspace.Tally // of a read: for countLookups, if its reply stands
+	expects int            // bytes that a read which goes with writes has answered when it was tried; 0: few
+	tx      *transaction   // of an EXEC
 
 	tracked   bool // what it reads is remembered
 	begins    bool // it is the first command of a request

@@ -2,10 +2,12 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,6 +75,16 @@ func allTurns() []turns {
 		all = append(all, turns{"a transaction of `INCR` and `EXPIRE`", n, limiter(1), 1, 6, nil, nil},
 			turns{"pipelines of 16 transactions of `INCR` and `EXPIRE`", n, limiter(16), 16, 16 * 6, nil, nil})
 	}
+	beside := func(other ...string) func(int) []byte {
+		return func(client int) []byte {
+			return bytes.Repeat(append(command("INCR", fmt.Sprint("views:", client)), command(other...)...), 32)
+		}
+	}
+	page := command("SET", "page", strings.Repeat("p", 10<<10))
+	for _, n := range []int{1, 50} {
+		all = append(all, turns{"pipelines of `INCR` and `GET` of 10 KB, 32 times", n, beside("GET", "page"), 64, 32 * 3, nil, page},
+			turns{"pipelines of `INCR` and `PUBLISH`, 32 times", n, beside("PUBLISH", "views", "more"), 64, 32 * 2, nil, nil})
+	}
 	for _, n := range []int{1, 16, 64} {
 		all = append(all, turns{"workers that take with `BLPOP`", n, take, 1, 5, push, nil})
 	}
@@ -137,7 +149,7 @@ func exchangeUntil(addr string, first, batch []byte, lines int, more func() bool
 		return err
 	}
 	defer conn.Close()
-	answers := bufio.NewReader(conn)
+	answers := bufio.NewReaderSize(conn, 16<<10)
 	if first != nil {
 		if _, err := conn.Write(first); err != nil {
 			return err

@@ -35,10 +35,13 @@ func (v *volume) add(args [][]byte) {
 	}
 }
 
-func (v *volume) addRequest(r *command.Request) {
-	for _, args := range r.Commands {
-		v.add(args)
+func volumeOfRequests(reqs []command.Request) (v volume) {
+	for i := range reqs {
+		for _, args := range reqs[i].Commands {
+			v.add(args)
+		}
 	}
+	return v
 }
 
 func volumeOf(items []item) (v volume) {
@@ -48,6 +51,7 @@ func volumeOf(items []item) (v volume) {
 			v.commands, v.bytes = v.commands+of.commands, v.bytes+of.bytes
 		} else if it.entry != nil {
 			v.add(it.args)
+			v.bytes += it.expects // the state machine has to copy them too
 		}
 	}
 	return v
@@ -60,17 +64,7 @@ func (v volume) weight() int {
 
 func (v volume) bulk() bool { return v.weight() >= bulkyWrites }
 
-// markBulk lets others pass the requests of one connection, if they are much. It marks all or none, which so keep their order.
-func markBulk(reqs []command.Request) {
-	var v volume
-	for i := 0; i < len(reqs) && !v.bulk(); i++ {
-		v.addRequest(&reqs[i])
-	}
-	if v.bulk() {
-		letOthersPass(reqs)
-	}
-}
-
+// letOthersPass is for all that a connection proposes at once or for none of it, which so keeps its order.
 func letOthersPass(reqs []command.Request) {
 	for i := range reqs {
 		reqs[i].Bulk = true
@@ -87,11 +81,7 @@ func (c *crowdScale) join(reqs []command.Request) (weight int64) {
 	if reqs[0].Bulk {
 		return 0
 	}
-	var v volume
-	for i := range reqs {
-		v.addRequest(&reqs[i])
-	}
-	if weight = int64(v.weight()); c.weight.Add(weight) > crowdWeight {
+	if weight = int64(volumeOfRequests(reqs).weight()); c.weight.Add(weight) > crowdWeight {
 		letOthersPass(reqs)
 	}
 	return weight

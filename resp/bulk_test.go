@@ -35,17 +35,19 @@ func TestWhoSendsMuchLetsOthersPass(t *testing.T) {
 		requests int
 		bulk     bool
 	}{
-		"a write":             {set, 1, false},
-		"a short pipeline":    {strings.Repeat(set, bulkCommands-1), bulkCommands - 1, false},
-		"a long one":          {strings.Repeat(set, bulkCommands), bulkCommands, true},
-		"a large value":       {frame("SET", "k", strings.Repeat("v", bulkyWrites)), 1, true},
-		"a short transaction": {transaction(2), 1, false},
-		"a long transaction":  {transaction(bulkCommands), 1, true},
-		"… that watches":      {frame("WATCH", "k") + transaction(bulkCommands), 1, true},
+		"a write":                      {set, 1, false},
+		"a short pipeline":             {strings.Repeat(set, bulkCommands-1), bulkCommands - 1, false},
+		"a long one":                   {strings.Repeat(set, bulkCommands), bulkCommands, true},
+		"a large value":                {frame("SET", "k", strings.Repeat("v", bulkyWrites)), 1, true},
+		"a read of one between writes": {set + frame("GET", "large") + set, 2, true},
+		"a short transaction":          {transaction(2), 1, false},
+		"a long transaction":           {transaction(bulkCommands), 1, true},
+		"… that watches":               {frame("WATCH", "k") + transaction(bulkCommands), 1, true},
 	} {
 		store := bulkStore{newFakeStore(), make(chan bool, c.requests)}
 		client := dial(t, startServer(t, Config{}, store).Addr())
-		client.want("+PONG", "PING")
+		client.want("+OK", "SET", "large", strings.Repeat("v", bulkyWrites))
+		<-store.seen
 		client.write(c.sends)
 		for range strings.Count(c.sends, "*") {
 			client.read()

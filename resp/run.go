@@ -240,7 +240,9 @@ func (p *proposal) add(items []item) (n int) {
 		req.Commands = slices.Clip(p.commands[first:])
 		written = written || write
 	}
-	markBulk(p.requests[len(p.requests)-n:])
+	if volumeOf(items).bulk() {
+		letOthersPass(p.requests[len(p.requests)-n:])
+	}
 	return n
 }
 
@@ -378,7 +380,9 @@ func (s *session) awaitGroup(catchUp func(context.Context) error) error {
 }
 
 func (s *session) propose(reqs []command.Request) []command.Result {
-	markBulk(reqs)
+	if volumeOfRequests(reqs).bulk() {
+		letOthersPass(reqs)
+	}
 	return s.proposeThen(reqs, nil)
 }
 

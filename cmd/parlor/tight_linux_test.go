@@ -192,6 +192,9 @@ func tightLoads() []tightLoad {
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},
+		{name: "reads of 200 KB between writes over a gigabit", clients: 2000, pipeline: 9, line: gigabit, before: value(200 << 10), command: func(_, i int) []string {
+			return [][]string{{"INCR", "views"}, {"GET", "source"}}[i%2]
+		}},
 		{name: "writes that answer 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GETEX", "source", "EX", "1000")},
 		{name: "jobs of 10 MB over 200 megabits", clients: 100, pipeline: 1, line: gigabit / 5, command: always("BLMOVE", "source", "source", "LEFT", "RIGHT", "0"), before: func(t *testing.T, c *rawClient) {
 			for range 20 {

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/resp/wire"
+	"github.com/parlorchat/parlor/storage/command"
 )
 
 // openOutbox gives an outbox whose client reads all that comes, and tells it at
@@ -136,6 +139,38 @@ func TestAReplyCountsUntilItsLastByteIsRead(t *testing.T) {
 	if read(unread, 0); o.memory() != 0 || o.all.bytes.Load() != 0 {
 		t.Errorf("all was read, and %d bytes are counted for the client and %d for all", o.memory(), o.all.bytes.Load())
 	}
+}
+
+// Else each 64 KiB of a pipeline's replies would leave some times as much garbage.
+func TestTheBuffersOfAPipelineFitThePool(t *testing.T) {
+	srv := startServer(t, Config{}, newFakeStore())
+	here, there := net.Pipe()
+	defer there.Close()
+	conn := &allTaken{Conn: here}
+	guard := newGuardConn(conn, &srv.config, srv.live, &srv.stats, srv.backlog, srv.gate, nil)
+	guard.setAuthenticated(true)
+	s, want := newSession(srv, guard, 1), []byte(nil)
+	for size := 1; size < pooledBuffer-frameBytes; size += 1 + size/16 {
+		for _, r := range []command.Reply{command.Bulk(make([]byte, size)), command.Array(command.Bulk(make([]byte, size/2)), command.Int(1))} {
+			s.emit(r)
+			want = wire.AppendReply(want, r, wire.RESP2)
+		}
+	}
+	if s.pushReplies(); !bytes.Equal(conn.taken, want) || conn.largest > pooledBuffer {
+		t.Errorf("%d of %d bytes have come, in buffers of up to %d", len(conn.taken), len(want), conn.largest)
+	}
+}
+
+// allTaken is a connection that takes all at once.
+type allTaken struct {
+	net.Conn
+	taken   []byte
+	largest int // of the buffers
+}
+
+func (c *allTaken) TryWrite(b []byte) int {
+	c.taken, c.largest = append(c.taken, b...), max(c.largest, cap(b))
+	return len(b)
 }
 
 // halfTaken is a connection that takes so many bytes at once.

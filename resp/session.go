@@ -168,19 +168,38 @@ func (s *session) emit(r command.Reply) {
 	case replyOff, replySkip:
 		return
 	}
-	if s.out == nil {
-		s.out = getBuffer()
-	}
+	size := len(r.Str) + frameBytes
 	if len(r.Elems) > 0 {
-		// A buffer that grows is there twice each time, and is copied in one go: nobody else runs meanwhile if
-		// the garbage collector is waiting, not even raft.
-		if size := wire.Length(&r); size >= longReply {
-			s.out = append(make([]byte, 0, len(s.out)+size), s.out...)
-		}
+		size = wire.Length(&r)
+	}
+	if size > cap(s.out)-len(s.out) {
+		s.makeRoom(size)
 	}
 	s.out = wire.AppendReply(s.out, r, int(s.proto.Load()))
 	if len(s.out) >= pooledBuffer {
 		s.pushReplies()
+	}
+}
+
+// frameBytes is more than a reply without elements takes besides its text.
+const frameBytes = 32
+
+// makeRoom lets out take a reply of about so many bytes. Left to append, a buffer would outgrow the pool before it is
+// full, and that of a long reply be copied again and again, each time in one go: nobody else runs meanwhile if the
+// garbage collector is waiting, not even raft.
+func (s *session) makeRoom(size int) {
+	if size <= pooledBuffer && len(s.out)+size > pooledBuffer {
+		s.pushReplies()
+	}
+	if s.out == nil {
+		s.out = getBuffer()
+	}
+	if all := len(s.out) + size; all > cap(s.out) {
+		small := s.out
+		s.out = append(make([]byte, 0, max(all, min(2*all, pooledBuffer))), small...)
+		if all > pooledBuffer { // else the new one takes its place in the pool
+			putBuffer(small)
+		}
 	}
 }
 

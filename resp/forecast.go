@@ -77,6 +77,7 @@ func (r *run) forecast(items []item) (bytes int) {
 	return bytes
 }
 
+// expected is the part of the reads in it, as ride.takes has found it.
 func expected(items []item) (bytes int) {
 	for i := range items {
 		if bytes += items[i].expects; items[i].tx != nil {

@@ -122,8 +122,8 @@ func (s *session) stepInput() step {
 	return stepMore
 }
 
-// mayHurry says whether a batch can be collected without waiting, as far as its last transaction at least: it has either what
-// is brief or commands of the Store, of which nothing need be known before they are done.
+// mayHurry says whether a batch can be collected without waiting: it has either what is brief or commands of the
+// Store, of which nothing need be known before they are done. Whether an EXEC would wait is seen by collect.
 func (s *session) mayHurry(batch [][][]byte) bool {
 	srv := s.server
 	if !s.authenticated() || s.tx.open || s.replies != replyOn || srv.paused.on.Load() {

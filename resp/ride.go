@@ -165,7 +165,10 @@ func (s *session) transactionRides() bool {
 		write := it.writes()
 		writes, reads = writes || write, reads || !write
 	}
-	return writes != reads || writes && !s.tracks()
+	if writes && reads {
+		return !s.tracks()
+	}
+	return writes || reads
 }
 
 // rideTransaction takes the EXEC of one that does into the run.

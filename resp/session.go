@@ -119,8 +119,8 @@ func (s *session) idle() time.Duration {
 }
 
 // collect is the first half of serve: what it leaves to be carried out stands
-// in run. Who must not wait gives the batch back to the guard from an EXEC on that
-// would, and is told false.
+// in run. At an EXEC that would wait, who must not gives the rest of the batch back
+// to the guard, and is told false.
 func (s *session) collect(batch [][][]byte) (all bool) {
 	s.leaderless = false
 	s.lastUsed.Store(int64(s.server.stopwatch()))

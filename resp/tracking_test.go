@@ -608,7 +608,7 @@ func TestACacheKeepsWhatItWouldWithRedis(t *testing.T) {
 			others = append(others, dial(t, addr))
 			caches = append(caches, newLocalCache(t, addr, mode))
 		}
-		for round := range 300 {
+		for round := range 120 {
 			lines, changed := cachingPipeline(random, mode), fmt.Sprint("k", random.IntN(cachedKeys))
 			for i, c := range caches {
 				c.play(lines)

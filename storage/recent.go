@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+	"strings"
 )
 
 // recent is copies of the rows that the last checkpoints wrote to the data file, and of
@@ -161,6 +162,9 @@ func (x *recent) empty(piece int) {
 func (db *DB) remember(rows []row) {
 	const some = 64 // so that nobody waits for more than microseconds
 	for part := range slices.Chunk(rows, some) {
+		if !slices.ContainsFunc(part, func(r row) bool { return strings.IndexByte(db.opt.LookedUp, r.key[0]) >= 0 }) {
+			continue // the lock is to be had only when the batch under way has ended
+		}
 		db.mu.Lock()
 		for _, r := range part {
 			db.recent.set(r)

@@ -358,18 +358,25 @@ const (
 	replacedShare = 4
 )
 
+// replacedMost is how many pages so many transactions write, or how many there is room for.
+func (db *DB) replacedMost(steps int) int64 {
+	bolt, most := db.file.bolt, int64(steps*db.opt.steps.pages)
+	if d := db.opt.Disk(); d.Total > 0 {
+		most = min(most, (d.Free/int64(bolt.Info().PageSize)+int64(bolt.Stats().FreePageN))/replacedShare)
+	}
+	return most
+}
+
 // useAgain has the next transactions write over pages that those before have replaced,
 // if these are many: readers look at the file as it is now, through the frozen rows,
 // which hide what is there of them. A few rows on each page would take as much room as
 // the whole table otherwise, and each transaction would sort a list of all these pages.
 // Streams wait meanwhile: they are of a whole checkpoint.
 func (w *writing) useAgain() error {
-	s, size := w.file.bolt.Stats(), w.file.bolt.Info().PageSize
-	most := int64(replacedSteps * w.db.opt.steps.pages * size)
-	if d := w.db.opt.Disk(); d.Total > 0 {
-		most = min(most, (d.Free+int64(s.FreePageN*size))/replacedShare)
+	if w.file.anchor != nil { // which keeps them in any case
+		return nil
 	}
-	if int64(s.PendingPageN*size) < most || w.file.anchor != nil { // which keeps them in any case
+	if int64(w.file.bolt.Stats().PendingPageN) < w.db.replacedMost(replacedSteps) {
 		return nil
 	}
 	return w.db.refresh()
@@ -440,7 +447,11 @@ func (w *writing) transact(by func(string, func(*bbolt.Tx) error) error, fn func
 	}
 	after := w.file.bolt.Stats()
 	did := after.TxStats.Sub(&before.TxStats)
-	w.db.stride.note(did.GetNodeCount(), did.GetWriteTime())
+	if late := w.file.late; late != nil {
+		late.pages, late.wrote = did.GetNodeCount(), did.GetWriteTime()
+	} else {
+		w.db.stride.note(did.GetNodeCount(), did.GetWriteTime())
+	}
 	return nil
 }
 

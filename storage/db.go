@@ -112,6 +112,8 @@ type Options struct {
 	// lets it grow a little at a time. Tests use it that make many tables and
 	// end no machine.
 	light bool
+	// sync brings a loose draft to the disk. Tests hold it up, and have it fail.
+	sync func(*bbolt.DB) error
 	// pager stands for the system's page cache. Tests have one that forgets when they say.
 	pager pager
 }
@@ -132,6 +134,9 @@ func (o Options) withDefaults() Options {
 	o.OverlayBudget = orDefault(o.OverlayBudget, 64<<20)
 	o.OverlayHard = orDefault(o.OverlayHard, 2*o.OverlayBudget)
 	o.CompactRate = orDefault(o.CompactRate, 32<<20)
+	if o.sync == nil {
+		o.sync = (*bbolt.DB).Sync
+	}
 	if o.pager == nil {
 		o.pager = systemPager()
 	}
@@ -243,7 +248,12 @@ func (db *DB) update(what string, fn func(tx *bbolt.Tx) error) error {
 
 // commitForGood is update for who says whether the list of free pages is written.
 func (db *DB) commitForGood(what string, listed bool, fn func(tx *bbolt.Tx) error) error {
-	if err := db.commit(what, listed, fn); err != nil {
+	if !listed {
+		if err := db.withdrawWarning(what); err != nil {
+			return err
+		}
+	}
+	if err := db.commit(what, manner{listed: listed}, fn); err != nil {
 		return err
 	}
 	db.file.dropAnchor()
@@ -251,8 +261,14 @@ func (db *DB) commitForGood(what string, listed bool, fn func(tx *bbolt.Tx) erro
 	return nil
 }
 
+// manner is how a transaction is committed.
+type manner struct {
+	listed bool // with the list of free pages
+	loose  bool // without waiting for the disk: see loose.go
+}
+
 // commit is what drafts and other transactions have in common. It leaves the anchor as it is.
-func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err error) {
+func (db *DB) commit(what string, how manner, fn func(tx *bbolt.Tx) error) (err error) {
 	done := db.watch(what, db.opt.CommitTimeout)
 	defer done()
 	defer turnFault(&err)()
@@ -265,8 +281,14 @@ func (db *DB) commit(what string, listed bool, fn func(tx *bbolt.Tx) error) (err
 	if err := fn(tx); err != nil {
 		return err // the file stays as it is, listed or not
 	}
-	db.file.bolt.NoFreelistSync = !listed
-	return tx.Commit()
+	if err := db.awaitSync(); err != nil {
+		return err
+	}
+	db.file.bolt.NoFreelistSync, db.file.bolt.NoSync = !how.listed, how.loose || db.opt.light
+	if err = tx.Commit(); err == nil && how.loose {
+		db.syncLate()
+	}
+	return err
 }
 
 // saved is what a restart would find.
@@ -381,7 +403,7 @@ func (db *DB) openFile(path string) (*file, error) {
 	f.listSum = noteList(path) // it is as it was, or nobody knows better
 	f.damaged, f.cache = db.damaged, newPageCache(db.opt.pager, &db.waits)
 	if db.opt.light {
-		f.bolt.NoSync, f.bolt.AllocSize = true, 1<<15
+		f.bolt.AllocSize = 1 << 15
 	}
 	return f, nil
 }

@@ -12,12 +12,13 @@ import (
 // work is done again after a crash in any case, the steps of a checkpoint and the removal of
 // garbage, are drafts while it is long: they write none. The last state that has one, their
 // anchor, is kept whole meanwhile, and each draft says where it is. A start that finds
-// a draft goes back to its anchor.
+// a draft goes back to its anchor. They are drafts also while there is no time to wait for the disk (loose.go).
 
 // anchor is a state of a data file that drafts are written after.
 type anchor struct {
-	tx    *bbolt.Tx // while it is open, no page of that state is used again
-	freed int64     // file.freed of then
+	tx     *bbolt.Tx // while it is open, no page of that state is used again
+	freed  int64     // file.freed of then
+	warned bool      // the last draft says that the next one may be loose
 }
 
 // draftShare: the pages that an anchor keeps from being used again are at most this part of the free ones.
@@ -34,23 +35,40 @@ func (db *DB) draft(what string, fn func(tx *bbolt.Tx) error) error {
 		if err != nil {
 			return err
 		}
-		f.anchor = &anchor{tx, f.freed()}
+		f.anchor = &anchor{tx: tx, freed: f.freed()}
 	}
-	return db.commit(what, false, func(tx *bbolt.Tx) error {
+	return db.commitDraft(what, db.restless(), fn)
+}
+
+// commitDraft needs an anchor. Who is hurried warns that the next draft may be loose, and
+// this one is if the last has warned.
+func (db *DB) commitDraft(what string, hurried bool, fn func(tx *bbolt.Tx) error) error {
+	f := db.file
+	err := db.commit(what, manner{loose: hurried && f.anchor.warned}, func(tx *bbolt.Tx) error {
 		if err := fn(tx); err != nil {
 			return err
 		}
-		return tx.Bucket(bucketMeta).Put(metaAnchor, anchorMark(uint64(tx.ID()), f.listSum))
+		return markDraft(tx, f.listSum, hurried)
 	})
+	if err == nil {
+		f.anchor.warned = hurried
+	}
+	return err
 }
 
-// mayDraft says whether there is a state to go back to, and free pages enough to keep it for one more step.
+// mayDraft says whether there is a state to go back to, and room enough to keep it for one more step.
 func (db *DB) mayDraft() bool {
 	f, step := db.file, int64(db.opt.steps.pages)
+	if f.listSum == nil || db.spareList() {
+		return false
+	}
+	if db.restless() && f.kept()+step <= db.looseRoom() {
+		return true
+	}
 	if db.urgent() {
 		step *= hasteFactor
 	}
-	return f.listSum != nil && f.kept()+step <= f.freePages()/db.opt.draftShare && !db.spareList()
+	return f.kept()+step <= f.freePages()/db.opt.draftShare
 }
 
 // freed grows by the pages that transactions free, and by those that they add to the file.
@@ -81,33 +99,45 @@ func anchorMark(tx uint64, listSum []byte) []byte {
 	return binary.BigEndian.AppendUint32(append(id, listSum...), rowSum(id, listSum))
 }
 
-// findAnchor gives the state that a data file which nobody has open can go back to. There is
-// none if last is no draft, or if the disk has changed the mark or the anchor's list.
-func findAnchor(f *os.File, last boltMeta) (anchor boltMeta, ok bool) {
-	mark, err := readAnchorMark(f.Name())
-	if err != nil || len(mark) != 8+listSumSize+sumSize {
+// markDraft has a transaction say where its anchor is, and perhaps that the next one may be loose.
+func markDraft(tx *bbolt.Tx, listSum []byte, warns bool) error {
+	meta, mark := tx.Bucket(bucketMeta), anchorMark(uint64(tx.ID()), listSum)
+	if err := meta.Put(metaAnchor, mark); err != nil || !warns {
+		return err
+	}
+	return meta.Put(metaWarning, mark)
+}
+
+// findAnchor gives the state that a data file which nobody has open can go back to, by the mark of a
+// name. There is none if draft has written no such mark, or if the disk has changed it or the anchor's list.
+func findAnchor(f *os.File, draft boltMeta, name []byte) (anchor boltMeta, ok bool) {
+	mark := readMark(f, draft, name)
+	if len(mark) != 8+listSumSize+sumSize {
 		return anchor, false // what is wrong with the file is told by who reads all of it
 	}
 	sum := mark[8 : 8+listSumSize]
-	if !bytes.Equal(mark, anchorMark(last.tx, sum)) {
+	if !bytes.Equal(mark, anchorMark(draft.tx, sum)) {
 		return anchor, false
 	}
 	anchor = summedMeta(sum)
 	return anchor, bytes.Equal(sum, anchor.sumOfList(f))
 }
 
-func readAnchorMark(path string) (mark []byte, err error) {
-	defer turnFault(&err)()
-	b, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, ReadOnly: true}) // so it looks for no free pages
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = b.Close() }()
-	err = b.View(func(tx *bbolt.Tx) error {
-		if meta := tx.Bucket(bucketMeta); meta != nil {
-			mark = bytes.Clone(meta.Get(metaAnchor))
-		}
+// readMark gives what a state of a data file says of itself under a name, or nil. Its pages may have anything in them.
+func readMark(f *os.File, state boltMeta, name []byte) (mark []byte) {
+	r := &fileReader{file: f, last: state, most: sweep{sweepPages, sweepBytes}, found: func(error) bool { return false }}
+	if info, err := f.Stat(); err != nil || r.begin(info.Size()) != nil {
 		return nil
+	}
+	r.open(subtree{page: state.root}, func(bucket element) {
+		if !bytes.Equal(bucket.key, bucketMeta) {
+			return
+		}
+		r.inBucket(bucket, func(e element) {
+			if bytes.Equal(e.key, name) {
+				mark = bytes.Clone(e.value)
+			}
+		})
 	})
-	return mark, err
+	return mark
 }

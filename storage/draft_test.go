@@ -233,6 +233,13 @@ func TestAStreamBeginsAmongDrafts(t *testing.T) {
 func TestAnAnchorThatCannotBeBelieved(t *testing.T) {
 	t.Parallel()
 	a := amongDrafts(t)
+	a.hasty.Add(-1)
+	for range 2 { // so that neither head warns of a loose draft
+		a.collect()
+	}
+	if listed(t, a.dir) {
+		t.Fatal("the drafts have ended")
+	}
 	anchor := summedMeta(a.file.listSum)
 	turnBit := func(path string, at func(data []byte) int) error {
 		data, err := os.ReadFile(path)

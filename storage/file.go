@@ -40,6 +40,7 @@ var (
 	metaWriting = []byte("writing") // 8 bytes: index of the checkpoint that is here in part
 	metaLogged  = []byte("logged")  // Meta.Logged, see loggedMark
 	metaAnchor  = []byte("anchor")  // see anchorMark
+	metaWarning = []byte("warning") // the same, of a draft that a loose one may follow
 )
 
 const (
@@ -84,10 +85,11 @@ type file struct {
 	wanted   func() bool   // the disk is about to need the room that it takes; set with replaced
 	shedRest time.Duration // at least, after each piece of it that goes; set with replaced
 
-	notCompacted bool    // it was tried in vain. This and the rest are guarded by DB.disk
-	wasUnlisted  bool    // the log has told so
-	listSum      []byte  // of the last transaction that was no draft; nil: it wrote no list
-	anchor       *anchor // nil: no draft was begun since that one
+	notCompacted bool      // it was tried in vain. This and the rest are guarded by DB.disk
+	wasUnlisted  bool      // the log has told so
+	listSum      []byte    // of the last transaction that was no draft; nil: it wrote no list
+	anchor       *anchor   // nil: no draft was begun since that one
+	late         *lateSync // of the last transaction; nil: it is on disk
 }
 
 // base is a read transaction of a data file, shared by all readers of one
@@ -400,6 +402,9 @@ func (f *file) release() {
 		return
 	}
 	f.dropAnchor()
+	if f.late != nil {
+		<-f.late.done // nothing counts on what has come of it
+	}
 	if f.replaced != nil && f.raw != nil {
 		go f.giveUp() // whoever reads last need not wait for it
 		return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -72,9 +73,8 @@ func relist(path string, opt Options) (err error) {
 	case m.freelist != noList:
 		return nil
 	default:
-		if anchor, ok := findAnchor(f, m); ok {
-			opt.Logger.Info("undoing the last steps in the data file, which are done again", "steps", m.tx-anchor.tx)
-			return follow(f, m, anchor)
+		if undone, err := undoDrafts(f, m, opt.Logger); undone {
+			return err
 		}
 	}
 	started := time.Now()
@@ -88,16 +88,31 @@ func relist(path string, opt Options) (err error) {
 		return err
 	}
 	opt.crash("list-appended")
-	if err := follow(f, m, boltMeta{root: m.root, freelist: m.pages, pages: m.pages + uint64(int64(len(list))/m.pageSize)}); err != nil {
+	if err := follow(f, m, boltMeta{root: m.root, freelist: m.pages, pages: m.pages + uint64(int64(len(list))/m.pageSize)}, m.tx+1); err != nil {
 		return err
 	}
 	opt.Logger.Info("found the free pages of the data file", "pages", len(free), "took", time.Since(started))
 	return nil
 }
 
-// follow makes state the next one after last in a data file that nobody has open. Its pages and its list must be on disk.
-func follow(f *os.File, last, state boltMeta) error {
-	head, at, err := last.next(f, state)
+// undoDrafts leads a data file that nobody has open back to its anchor, if it has one.
+func undoDrafts(f *os.File, last boltMeta, log *slog.Logger) (has bool, err error) {
+	// The new head may be torn, so it takes the place of the one that has not told of the anchor.
+	tx := last.tx + 2
+	anchor, loose := findLooseAnchor(f, last)
+	if !loose {
+		if anchor, has = findAnchor(f, last, metaAnchor); !has {
+			return false, nil
+		}
+		tx = last.tx + 1
+	}
+	log.Info("undoing the last steps in the data file, which are done again", "steps", last.tx-anchor.tx, "loose", loose)
+	return true, follow(f, last, anchor, tx)
+}
+
+// follow makes state that of a transaction after last in a data file that nobody has open. Its pages and its list must be on disk.
+func follow(f *os.File, last, state boltMeta, tx uint64) error {
+	head, at, err := last.next(f, state, tx)
 	if err != nil {
 		return err
 	}

@@ -85,6 +85,16 @@ func findBoltMeta(f io.ReaderAt) (m boltMeta, ok bool) {
 	return m, false
 }
 
+// before gives what the other of the first two pages says, if that is of the transaction before m.
+func (m boltMeta) before(f io.ReaderAt) (other boltMeta, ok bool) {
+	page := make([]byte, m.pageSize)
+	if _, err := f.ReadAt(page, int64((m.tx+1)%2)*m.pageSize); err != nil {
+		return other, false
+	}
+	other, ok = readBoltMeta(page)
+	return other, ok && other.tx+1 == m.tx && other.pageSize == m.pageSize
+}
+
 // listPages makes a list of free pages that is to lie behind all others.
 func (m boltMeta) listPages(free []uint64) []byte {
 	n := binary.NativeEndian
@@ -103,9 +113,9 @@ func (m boltMeta) listPages(free []uint64) []byte {
 	return b[:cap(b)]
 }
 
-// next gives what a transaction that leads to the root, list and pages of to would
+// next gives what the transaction with the number tx, which leads to the root, list and pages of to, would
 // write at last, and where: the two first pages take turns.
-func (m boltMeta) next(f io.ReaderAt, to boltMeta) (page []byte, at int64, err error) {
+func (m boltMeta) next(f io.ReaderAt, to boltMeta, tx uint64) (page []byte, at int64, err error) {
 	page = make([]byte, m.pageSize)
 	if _, err := f.ReadAt(page, int64(m.tx%2)*m.pageSize); err != nil {
 		return nil, 0, err
@@ -113,12 +123,12 @@ func (m boltMeta) next(f io.ReaderAt, to boltMeta) (page []byte, at int64, err e
 	if there, ok := readBoltMeta(page); !ok || there != m {
 		return nil, 0, errors.New("its first pages are not in the order of their transactions")
 	}
-	b, n, id := page[pageHeader:], binary.NativeEndian, (m.tx+1)%2
+	b, n, id := page[pageHeader:], binary.NativeEndian, tx%2
 	n.PutUint64(page, id)
 	n.PutUint64(b[16:], to.root)
 	n.PutUint64(b[32:], to.freelist)
 	n.PutUint64(b[40:], to.pages)
-	n.PutUint64(b[48:], m.tx+1)
+	n.PutUint64(b[48:], tx)
 	n.PutUint64(b[metaLen:], boltSum(b))
 	return page, int64(id) * m.pageSize, nil
 }

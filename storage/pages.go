@@ -335,6 +335,11 @@ func (r *fileReader) bucket(e element) {
 	if bytes.Equal(e.key, bucketRows) && r.row != nil {
 		each = r.readRow
 	}
+	r.inBucket(e, each)
+}
+
+// inBucket gives what a bucket has, in no order.
+func (r *fileReader) inBucket(e element, each func(element)) {
 	if !e.bucket || len(e.value) < bucketHead {
 		r.damaged("%q is no bucket", e.key)
 		return

@@ -129,13 +129,21 @@ const (
 // times as long while there is time, under pressure only as long as a lull allows,
 // and not at all when somebody waits for the end of it.
 func (db *DB) pause(worked time.Duration) {
-	_, rests := db.lull.state()
-	if rests = max(rests, restFactor*db.leisure()); rests > 0 {
+	if rests := db.rests(); rests > 0 {
 		began := time.Now()
 		db.rest(time.Duration(float64(worked) * rests))
 		db.schedule.noteRest(time.Since(began))
 	}
 }
+
+// rests is how many times as long as its work the writers can afford a checkpoint to rest.
+func (db *DB) rests() float64 {
+	_, rests := db.lull.state()
+	return max(rests, restFactor*db.leisure())
+}
+
+// restless says whether one step follows the other at once.
+func (db *DB) restless() bool { return db.awaited() || db.rests() <= 0 }
 
 // room is how much of half of what may be written since the freeze is left, as a
 // part of it; below 0 it is more.

@@ -16,15 +16,20 @@ func (n *Node) checkpointing(ctx context.Context) {
 	every := time.NewTicker(n.opt.Timing.Housekeep)
 	defer every.Stop()
 	tuned := time.Now()
-	for {
+	for filled := n.filled; ; {
 		select {
 		case <-every.C:
+		case <-filled:
 		case <-ctx.Done():
 			return
 		}
+		full, last := n.rowsFillBudget(), n.checkpointed.Load()
 		if n.checkpointDue() && !n.db.Stats().Checkpointing { // after a kill the table finishes one by itself
 			n.tuneLog() // what came since may be larger: it is cut now
 			n.checkpoint()
+		}
+		if filled = n.filled; full && n.checkpointed.Load() == last {
+			filled = nil // what stands in the way is not gone with the next entry
 		}
 		if time.Since(tuned) > time.Minute {
 			tuned = time.Now()
@@ -33,12 +38,24 @@ func (n *Node) checkpointing(ctx context.Context) {
 	}
 }
 
+func (n *Node) rowsFillBudget() bool { return n.db.OverlayBytes() >= n.opt.Limits.OverlayBytes }
+
+// askCheckpoint is called after entries. Under a load that lasts, writers get on only as
+// checkpoints do, and the time between two of these is lost.
+func (n *Node) askCheckpoint() {
+	if n.rowsFillBudget() {
+		select {
+		case n.filled <- struct{}{}:
+		default:
+		}
+	}
+}
+
 func (n *Node) checkpointDue() bool {
-	bytes := n.db.OverlayBytes()
-	if n.awaitsSeed(bytes) || n.Unlinked() != nil { // one that fails would end the process with the last copy
+	if n.awaitsSeed(n.db.OverlayBytes()) || n.Unlinked() != nil { // one that fails would end the process with the last copy
 		return false
 	}
-	if bytes >= n.opt.Limits.OverlayBytes {
+	if n.rowsFillBudget() {
 		return true
 	}
 	every := n.opt.Limits.CheckpointEvery

@@ -257,6 +257,7 @@ func (n *Node) observe(index uint64, touched []string) {
 	n.readTime.advance(st.Clock)
 	n.applied.reach(index)
 	n.followLevel()
+	n.askCheckpoint()
 	if n.IsLeader() {
 		n.news.committed(int(n.batcher.underWay.Load()))
 	}

@@ -66,6 +66,7 @@ type Node struct {
 	draining         atomic.Bool   // an operator wants nobody to use it
 	checkpointed     atomic.Int64  // when, Unix nanoseconds
 	checkpointFailed atomic.Bool   // the last one that was tried
+	filled           chan struct{} // capacity 1: the rows in memory may call for one
 	pulse            atomic.Int64  // when everything was last seen to move, Unix nanoseconds
 	gotOn            atomic.Bool   // the state machine, since the last beat
 	leaderApplied    atomic.Uint64 // how far the leader's state was when he gave the last read index
@@ -202,6 +203,7 @@ func prepare(opts Options, id folder.Identity) (*Node, error) {
 		readTime:   newReadTime(),
 		complaints: newRecentTexts(),
 		joins:      make(chan struct{}, joinsAtOnce),
+		filled:     make(chan struct{}, 1),
 		announce:   make(chan struct{}, 1),
 		introduced: make(chan struct{}),
 	}

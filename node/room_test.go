@@ -75,3 +75,13 @@ func TestAFollowerWithMoreRowsThanALeaderMayHaveServesItsClients(t *testing.T) {
 		t.Errorf("when it takes no more entries, a write ends with %v", err)
 	}
 }
+
+func TestACheckpointBeginsWhenRowsFillTheirBudget(t *testing.T) {
+	const budget = 64 << 10
+	g := form(t, 1, func(o *Options) { o.Limits.OverlayBytes, o.Timing.Housekeep = budget, time.Hour })
+	m := g.members[0]
+	for range 3 {
+		g.do(m, "SET", "k", string(make([]byte, budget)))
+		g.wait("a checkpoint", func() bool { return m.db.OverlayBytes() < budget })
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,105 +18,6 @@ import (
 // costs each member a sync, whatever is in it, and a small one that only just
 // missed the one before would make the next one small as well. In a group with
 // little memory there is no second (roomyBudget).
-
-// chunk is encoded requests of one follower that stay together.
-type chunk struct {
-	data  []byte
-	items int
-	load  load
-}
-
-// inbox is what followers sent and the batcher has not yet taken. It holds a
-// limited amount: a stream that finds it full stops reading, which holds up
-// its follower and nobody else.
-type inbox struct {
-	mu      sync.Mutex
-	chunks  []chunk
-	bytes   int
-	arrived chan struct{} // capacity 1
-	space   chan struct{} // closed and made anew when there is room again
-}
-
-const inboxBytes = 8 << 20
-
-func newInbox() *inbox {
-	return &inbox{arrived: make(chan struct{}, 1), space: make(chan struct{})}
-}
-
-// put waits for room.
-func (b *inbox) put(ctx context.Context, c chunk) error {
-	for {
-		b.mu.Lock()
-		if b.bytes == 0 || b.bytes+c.load.bytes <= inboxBytes {
-			b.chunks = append(b.chunks, c)
-			b.bytes += c.load.bytes
-			b.mu.Unlock()
-			select {
-			case b.arrived <- struct{}{}:
-			default:
-			}
-			return nil
-		}
-		space := b.space
-		b.mu.Unlock()
-		select {
-		case <-space:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// take moves chunks to out, no more than most but at least one if there is any, and says what they come to.
-func (b *inbox) take(out []chunk, most load) (_ []chunk, taken load) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	n := 0
-	for ; n < len(b.chunks); n++ {
-		more := taken.plus(b.chunks[n].load)
-		if n > 0 && !more.within(most) {
-			break
-		}
-		taken = more
-	}
-	if n == 0 {
-		return out, taken
-	}
-	out = append(out, b.chunks[:n]...)
-	rest := copy(b.chunks, b.chunks[n:])
-	clear(b.chunks[rest:])
-	b.chunks = b.chunks[:rest]
-	b.bytes -= taken.bytes
-	close(b.space)
-	b.space = make(chan struct{})
-	if rest > 0 {
-		select {
-		case b.arrived <- struct{}{}:
-		default:
-		}
-	}
-	return out, taken
-}
-
-// items is how many wait.
-func (b *inbox) items() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	n := 0
-	for i := range b.chunks {
-		n += b.chunks[i].items
-	}
-	return n
-}
-
-// clear forgets everything: the senders will send it again, to whoever leads.
-func (b *inbox) clear() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.chunks, b.bytes = nil, 0
-	close(b.space)
-	b.space = make(chan struct{})
-}
 
 // writtenRows is what the state machine tells of the entries that it has carried out.
 type writtenRows interface {
@@ -136,9 +36,11 @@ type batcher struct {
 	limits  Limits
 	metrics *nodeMetrics
 
-	brake  brake
-	rows   writtenRows
-	copies copyWindow
+	brake   brake
+	passing brake // of entries that pass bulk: they have a ration of their own
+	rows    writtenRows
+	yield   int64 // see followYield
+	copies  copyWindow
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
 	copied chan struct{}
 	// stamped is closed when the last entry that was given its time has landed, or never will; nil: there was none.
@@ -162,6 +64,7 @@ func (b *batcher) run(ctx context.Context) error {
 	defer cancel(nil)
 	defer b.pending.enough(0) // for who takes them then
 	slots := make(chan struct{}, b.limits.EntriesInFlight)
+	defer b.brake.forget()
 	scratch := batch{}
 	b.copied, b.heavy = nil, b.rows.Heavy()
 	for {
@@ -257,7 +160,12 @@ func (b *batcher) next(ctx context.Context, s *batch) ([]byte, error) {
 				return entry, nil
 			}
 		}
+		var look <-chan time.Time
+		if b.brake.hasPutOff() {
+			look = time.After(brakeLook)
+		}
 		select {
+		case <-look:
 		case <-b.pending.arrived:
 			runtime.Gosched() // clients that are ready come along
 		case <-b.inbox.arrived:
@@ -268,19 +176,29 @@ func (b *batcher) next(ctx context.Context, s *batch) ([]byte, error) {
 	}
 }
 
+// usualYield is how many bytes of rows a command may come to besides its own, and is nothing special.
+const usualYield = 4 << 10
+
+// followYield takes in what the last commands have come to. Ordinary ones that pass bulk say nothing of it.
+func (b *batcher) followYield() {
+	if yield := b.rows.Yield(); !b.brake.hasPutOff() || yield > max(b.yield, usualYield) {
+		b.yield = yield
+	}
+}
+
 // weight is how many bytes an entry is expected to write.
 func (b *batcher) weight(taken load) int64 {
 	if taken.copies > 0 || b.heavy > b.padded { // one among many commands may have taken all, and the next may again
 		return entryRows
 	}
-	return max(int64(taken.bytes), int64(taken.commands)*b.rows.Yield())
+	return max(int64(taken.bytes), int64(taken.commands)*b.yield)
 }
 
 // memory is about how much an entry will take of the table's: its bytes are there themselves, and in rows. Unlike weight it
 // does not fear the worst, or one large write would have small ones wait for seconds.
 func (b *batcher) memory(taken load) int64 {
-	const overhead, usualYield = 256, 4 << 10 // bytes of a command
-	return 2*int64(taken.bytes) + int64(taken.commands)*(overhead+min(b.rows.Yield(), usualYield))
+	const overhead = 256 // bytes of a command
+	return 2*int64(taken.bytes) + int64(taken.commands)*(overhead+min(b.yield, usualYield))
 }
 
 // roomyBudget is that of a group whose members have 3 GB. With less, they have no memory for two entries that
@@ -301,17 +219,15 @@ func (b *batcher) worthwhile() bool {
 // gather takes from the followers first, but at most half of most while this member's own requests
 // wait too; then of its own. One chunk may be more than all of it: then they take turns.
 func (s *batch) gather(followers *inbox, own *pending, most load) {
-	owed, waiting := s.owed, own.waiting()
+	owed, waiting := s.owed, own.queued() != byKind{}
 	*s = batch{own: s.own[:0], chunks: s.chunks[:0]}
 	switch {
 	case !waiting:
-		s.chunks, s.load = followers.take(s.chunks, most)
+		s.chunks, s.load = followers.take(s.chunks, most, false)
 	case !owed:
-		s.chunks, s.load = followers.take(s.chunks, most.half())
+		s.chunks, s.load = followers.take(s.chunks, most.half(), false)
 	}
-	for _, c := range s.chunks {
-		s.items += c.items
-	}
+	s.items = itemsOf(s.chunks)
 	room := most.minus(s.load)
 	if room.bytes <= 0 || room.commands <= 0 {
 		s.owed = waiting
@@ -324,10 +240,38 @@ func (s *batch) gather(followers *inbox, own *pending, most load) {
 	}
 }
 
-// fill makes an entry of what waits; nil if nothing does.
+// gatherRest is gather of what may pass bulk, which is little.
+func (s *batch) gatherRest(followers *inbox, own *pending, most load) {
+	s.chunks, s.load = followers.take(s.chunks[:0], most.half(), true)
+	data, n, taken := own.takeRest(s.own[:0], most.half())
+	s.own, s.items, s.load = data, itemsOf(s.chunks)+n, s.load.plus(taken)
+}
+
+// bulkWaits says whether the next entry is to be without bulk: with it, it would have to wait.
+func (b *batcher) bulkWaits(most load) bool {
+	own, others := b.pending.queued(), b.inbox.queued()
+	bulk, rest := own.bulk.plus(others.bulk), own.rest.plus(others.rest)
+	if bulk.commands == 0 || b.weight(rest) >= passingEntry {
+		return false
+	}
+	next := bulk.plus(rest).first(most)
+	return b.brake.putsOff(b.weight(next), b.memory(next))
+}
+
+// fill makes an entry of what waits; nil if nothing does, or only bulk that is put off.
 func (b *batcher) fill(ctx context.Context, s *batch) []byte {
-	s.gather(b.inbox, b.pending, load{b.limits.EntryBytes, fitting(b.rows.Yield(), b.limits.EntryCommands), b.copies.size()})
+	b.followYield()
+	most := load{b.limits.EntryBytes, fitting(b.yield, b.limits.EntryCommands), b.copies.size()}
+	passes := b.bulkWaits(most)
+	if passes {
+		s.gatherRest(b.inbox, b.pending, most)
+	} else {
+		s.gather(b.inbox, b.pending, most)
+	}
 	if s.items == 0 {
+		if !passes {
+			b.brake.forget()
+		}
 		return nil
 	}
 	if s.load.copies > 0 && b.copied != nil {
@@ -337,7 +281,9 @@ func (b *batcher) fill(ctx context.Context, s *batch) []byte {
 		}
 	}
 	b.heavy, b.padded = b.rows.Heavy(), b.heavy
-	if waited := b.brake.hold(ctx, b.weight(s.load), b.memory(s.load)); waited > 0 {
+	if weight := b.weight(s.load); passes && weight < passingEntry {
+		b.passing.hold(ctx, 0, b.memory(s.load))
+	} else if waited := b.brake.hold(ctx, weight, b.memory(s.load)); waited > 0 {
 		b.metrics.braked.Add(waited.Seconds())
 	}
 	parts := make([][]byte, 0, len(s.chunks)+1)

@@ -13,6 +13,8 @@ type slowTable struct {
 	rate float64
 }
 
+const plenty = 1 << 30 // as its rate
+
 func (slowTable) AheadOfSchedule() bool { return false }
 
 func (s slowTable) Outrun(int64) bool { return time.Now().Before(s.ends) }
@@ -22,7 +24,6 @@ func (s slowTable) OverRation(bytes int64, within time.Duration) bool {
 }
 
 func TestAnEntryWaitsForTheCheckpoint(t *testing.T) {
-	const plenty = 1 << 30
 	for name, c := range map[string]struct {
 		weight      int64
 		rate        float64

@@ -177,9 +177,9 @@ func chunkID(items int, l load) uint64 {
 	return uint64(items)<<32 | uint64(min(l.copies, 0xff))<<24 | uint64(min(l.commands, 1<<24-1))
 }
 
-// chunkOf gives the requests in a frame.
-func chunkOf(f link.Frame) chunk {
-	return chunk{f.Body, int(f.ID >> 32), load{bytes: len(f.Body), commands: int(f.ID & (1<<24 - 1)), copies: int(f.ID >> 24 & 0xff)}}
+// chunkOf gives the requests in a member's frame.
+func chunkOf(from string, f link.Frame) chunk {
+	return chunk{from, f.Body, int(f.ID >> 32), load{bytes: len(f.Body), commands: int(f.ID & (1<<24 - 1)), copies: int(f.ID >> 24 & 0xff)}}
 }
 
 // serveWrites takes in what a follower sends. A full inbox, or a table that
@@ -188,15 +188,15 @@ func chunkOf(f link.Frame) chunk {
 func (n *Node) serveWrites(conn *tls.Conn) {
 	ctx, cancel := context.WithCancel(n.ctx)
 	defer cancel()
-	r := bufio.NewReaderSize(conn, 2*chunkBytes)
+	r, from := bufio.NewReaderSize(conn, 2*chunkBytes), link.PeerID(conn.ConnectionState())
 	for n.accepting.Load() {
 		f, err := link.ReadFrame(r, n.opt.Limits.RequestBytes+chunkBytes)
 		if err != nil || f.Kind != link.Writes {
 			return
 		}
-		c := chunkOf(f)
+		c := chunkOf(from, f)
 		if err := raftfsm.CheckItems(c.data, c.items); err != nil {
-			n.log.Error("a member sent requests that cannot be read", "from", link.PeerID(conn.ConnectionState()), "err", err)
+			n.log.Error("a member sent requests that cannot be read", "from", from, "err", err)
 			return
 		}
 		n.news.want()

@@ -37,6 +37,28 @@ func (l load) within(most load) bool {
 	return l.bytes <= most.bytes && l.commands <= most.commands && l.copies <= most.copies
 }
 
+// first is about how much of it an entry takes.
+func (l load) first(most load) load {
+	each := max(l.bytes/max(l.commands, 1), 1)
+	n := min(l.commands, most.commands, max(most.bytes/each, 1))
+	return load{n * each, n, min(l.copies, most.copies)}
+}
+
+// byKind is the load of requests that are bulk, and that of the rest.
+type byKind struct{ bulk, rest load }
+
+func (k *byKind) add(l load, bulk bool) {
+	if bulk {
+		k.bulk = k.bulk.plus(l)
+	} else {
+		k.rest = k.rest.plus(l)
+	}
+}
+
+func (k *byKind) remove(l load, bulk bool) { k.add(load{}.minus(l), bulk) }
+
+func (k byKind) all() load { return k.bulk.plus(k.rest) }
+
 // copyWindow is how many commands that copy an entry may have: one at first.
 type copyWindow struct{ more atomic.Int64 }
 

@@ -278,7 +278,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.book.Follow(n.configuredAt)
 	n.batcher = &batcher{
 		raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics,
-		brake: brake{table: n.db}, rows: n.fsm, writeNothing: n.writeNothing,
+		brake: brake{table: n.db}, passing: brake{table: n.db}, rows: n.fsm, writeNothing: n.writeNothing,
 		held: make(chan struct{}, 1), landed: make(chan struct{}, 1),
 	}
 	n.news = commitNews{tell: n.tellCommit}

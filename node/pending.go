@@ -39,7 +39,7 @@ type pending struct {
 	ring    []slot // of sequence number s: ring[s & (len-1)]
 	first   uint64 // lowest number without an outcome
 	end     uint64 // number of the request that comes next
-	bytes   int    // of requests without an outcome
+	loads   byKind // of requests without an outcome
 	count   int    // of requests without an outcome
 	way     way
 	closed  bool
@@ -142,9 +142,9 @@ func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bo
 		}
 		*p.slot(p.end) = slot{call: c, pos: i, req: reqs[i], load: loads[i], deadline: deadline.UnixNano()}
 		p.end++
+		p.loads.add(loads[i], reqs[i].Bulk)
 	}
 	c.last = p.end - 1
-	p.bytes += total
 	p.count += c.left
 	if p.untaken() >= p.few {
 		p.signal()
@@ -215,7 +215,7 @@ func (p *pending) admit(count, bytes int, bulk bool) error {
 		return command.ErrClosing
 	case p.count == 0:
 		return nil
-	case p.count+count > mostCount, p.bytes+bytes > mostBytes:
+	case p.count+count > mostCount, p.loads.all().bytes+bytes > mostBytes:
 		return command.ErrBusy
 	case p.end-p.first > 4*uint64(p.limits.WaitingRequests):
 		// One request is stuck while many pass it: bound the ring as well.
@@ -289,7 +289,7 @@ func (p *pending) finish(s *slot, r command.Result) {
 	p.landed(s)
 	c := s.call
 	c.results[s.pos] = r
-	p.bytes -= s.load.bytes
+	p.loads.remove(s.load, s.req.Bulk)
 	p.count--
 	*s = slot{}
 	if c.left--; c.left > 0 {
@@ -424,7 +424,7 @@ func (p *pending) abandon() {
 func (p *pending) load() (count, bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.count, p.bytes
+	return p.count, p.loads.all().bytes
 }
 
 // wait returns the results of a call, or what is known of it when ctx ends.

@@ -109,8 +109,8 @@ func TestEveryRequestGetsOneOutcome(t *testing.T) {
 			},
 			"rewind": func(t *rapid.T) {
 				p.rewind()
-				if p.waiting() != (len(open) > 0) {
-					t.Fatalf("%d are open, waiting says %v", len(open), p.waiting())
+				if q := p.queued(); q.all().commands != len(open) {
+					t.Fatalf("%d are open, %+v wait", len(open), q)
 				}
 			},
 			"done": func(t *rapid.T) {

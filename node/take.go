@@ -13,13 +13,13 @@ type way struct {
 	next     uint64 // all below are taken
 	ahead    uint64 // all below are, or are bulk
 	underWay int    // taken, and without an outcome
-	bulk     load   // of these
+	loads    byKind // of these
 	window   load   // beyond which no more bulk is taken; the zero value: there is none
 	owed     bool   // those that went ahead have left no room for the first in line
 }
 
 // saturated says whether bulk has to wait for outcomes.
-func (w *way) saturated() bool { return w.window != load{} && !w.bulk.within(w.window) }
+func (w *way) saturated() bool { return w.window != load{} && !w.loads.bulk.within(w.window) }
 
 // portion is requests that are taken together.
 type portion struct {
@@ -35,7 +35,7 @@ func (p *pending) take(dst []byte, most load) (out []byte, items int, taken load
 	defer p.mu.Unlock()
 	p.carried = true
 	into := portion{data: dst}
-	if p.way.saturated() || !p.way.owed && !p.allFit(most) {
+	if p.way.saturated() || !p.way.owed && !p.loads.all().minus(p.way.loads.all()).within(most) {
 		p.takeAhead(&into, most.half())
 	}
 	ahead := into.items
@@ -47,15 +47,14 @@ func (p *pending) take(dst []byte, most load) (out []byte, items int, taken load
 	return into.data, into.items, into.load
 }
 
-// allFit says whether what waits is no more than most.
-func (p *pending) allFit(most load) bool {
-	var all load
-	for seq := p.way.next; seq < p.end && all.within(most); seq++ {
-		if s := p.slot(seq); p.waits(s) {
-			all = all.plus(s.load)
-		}
-	}
-	return all.within(most)
+// takeRest is take of what is not bulk.
+func (p *pending) takeRest(dst []byte, most load) (out []byte, items int, taken load) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.carried = true
+	into := portion{data: dst}
+	p.takeAhead(&into, most)
+	return into.data, into.items, into.load
 }
 
 // takeAhead takes what is not bulk.
@@ -92,9 +91,8 @@ func (p *pending) takeOne(into *portion, seq uint64, most load) (fits bool) {
 	into.data = raftfsm.AppendItem(into.data, &raftfsm.Item{Origin: p.origin, Boot: p.boot, Seq: seq, DoneBelow: p.first, Request: s.req})
 	into.items, into.load = into.items+1, more
 	s.way = p.way.number
-	if p.way.underWay++; s.req.Bulk {
-		p.way.bulk = p.way.bulk.plus(s.load)
-	}
+	p.way.underWay++
+	p.way.loads.add(s.load, s.req.Bulk)
 	return true
 }
 
@@ -103,11 +101,10 @@ func (p *pending) landed(s *slot) {
 	if p.waits(s) {
 		return
 	}
-	if p.way.underWay--; s.req.Bulk {
-		before := p.way.saturated()
-		if p.way.bulk = p.way.bulk.minus(s.load); before && !p.way.saturated() {
-			p.signal()
-		}
+	before := p.way.saturated()
+	p.way.underWay--
+	if p.way.loads.remove(s.load, s.req.Bulk); before && !p.way.saturated() {
+		p.signal()
 	}
 }
 
@@ -117,11 +114,11 @@ func (p *pending) waits(s *slot) bool { return s.call != nil && s.way != p.way.n
 // untaken is how many are.
 func (p *pending) untaken() int { return p.count - p.way.underWay }
 
-// waiting tells whether any is.
-func (p *pending) waiting() bool {
+// queued is what they come to.
+func (p *pending) queued() byKind {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.untaken() > 0
+	return byKind{p.loads.bulk.minus(p.way.loads.bulk), p.loads.rest.minus(p.way.loads.rest)}
 }
 
 // enough tells whether at least few requests wait to be taken. If not, arrived

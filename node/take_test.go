@@ -20,9 +20,12 @@ func bulkOf(n int, r command.Request) []command.Request {
 	return slices.Repeat([]command.Request{r}, n)
 }
 
+// taker is pending.take or pending.takeRest.
+type taker func(dst []byte, most load) ([]byte, int, load)
+
 // takeNumbers gives the sequence numbers of a portion as the state machine will read them.
-func takeNumbers(t rapid.TB, p *pending, most load) (numbers []uint64) {
-	data, items, taken := p.take(nil, most)
+func takeNumbers(t rapid.TB, take taker, most load) (numbers []uint64) {
+	data, items, taken := take(nil, most)
 	if items == 0 {
 		return nil
 	}
@@ -48,8 +51,8 @@ func TestWhoPassesWhom(t *testing.T) {
 			return slices.DeleteFunc(slices.Clone(numbers), func(n uint64) bool { return bulk[n] != kind })
 		}
 		narrow := func() { p.narrow(load{bytes: 1 << 20, commands: window}) }
-		take := func(t *rapid.T) {
-			for _, n := range takeNumbers(t, p, load{bytes: 1000, commands: 4}) {
+		takeBy := func(t *rapid.T, by taker) {
+			for _, n := range takeNumbers(t, by, load{bytes: 1000, commands: 4}) {
 				at := slices.Index(line, n)
 				if at < 0 || at > 0 && bulk[n] || len(of(line[:at], false)) > 0 {
 					t.Fatalf("%d was taken of %v, of which %v are bulk", n, line, of(line, true))
@@ -57,6 +60,7 @@ func TestWhoPassesWhom(t *testing.T) {
 				line, underWay = slices.Delete(line, at, at+1), append(underWay, n)
 			}
 		}
+		take := func(t *rapid.T) { takeBy(t, p.take) }
 		narrow()
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
@@ -68,6 +72,12 @@ func TestWhoPassesWhom(t *testing.T) {
 				}
 			},
 			"take": take,
+			"take the rest": func(t *rapid.T) {
+				stay, short := of(line, true), len(of(line, false))
+				if takeBy(t, p.takeRest); !slices.Equal(of(line, true), stay) || short > 0 && len(of(line, false)) == short {
+					t.Fatalf("%v wait, where bulk %v and %d others did", line, stay, short)
+				}
+			},
 			"take twice": func(t *rapid.T) {
 				short := of(line, false)
 				due := short[:min(1, len(short))]
@@ -92,6 +102,9 @@ func TestWhoPassesWhom(t *testing.T) {
 				line, underWay = slices.Sorted(slices.Values(append(line, underWay...))), nil
 			},
 			"": func(t *rapid.T) {
+				if q := p.queued(); q.bulk.commands != len(of(line, true)) || q.rest.commands != len(of(line, false)) {
+					t.Fatalf("%v wait, of which %v are bulk; by the accounts %+v", line, of(line, true), q)
+				}
 				if p.untaken() != len(line) || len(of(underWay, true)) > window+1 {
 					t.Fatalf("%v wait, %d by the accounts; bulk under way: %v", line, p.untaken(), of(underWay, true))
 				}
@@ -103,7 +116,7 @@ func TestWhoPassesWhom(t *testing.T) {
 func TestNobodyIsPassedWhileAllFit(t *testing.T) {
 	p := newPending([16]byte{}, 1, table(), Limits{}.withDefaults())
 	p.add(append(bulkOf(2, request(1)), request(1)), time.Time{})
-	if got := takeNumbers(t, p, load{bytes: 1000, commands: 3}); !slices.Equal(got, []uint64{1, 2, 3}) {
+	if got := takeNumbers(t, p.take, load{bytes: 1000, commands: 3}); !slices.Equal(got, []uint64{1, 2, 3}) {
 		t.Errorf("taken as %v", got)
 	}
 }
@@ -230,7 +243,7 @@ func TestTheStreamIsWokenWhenItsWindowOpens(t *testing.T) {
 	p.add(bulkOf(3, request(1)), time.Time{})
 	for _, want := range [][]uint64{{1, 2}, nil} {
 		receive(t, "word of requests", p.arrived)
-		if got := takeNumbers(t, p, load{bytes: 1000, commands: 3}); !slices.Equal(got, want) {
+		if got := takeNumbers(t, p.take, load{bytes: 1000, commands: 3}); !slices.Equal(got, want) {
 			t.Fatalf("took %v, want %v", got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -109,7 +110,20 @@ func (d *Disk) On() error {
 		return fmt.Errorf("mounting %s: %w", d.Mount, err)
 	}
 	d.server = server
+	keepDevice()
 	return server.WaitMount()
+}
+
+// keepDevice keeps /dev/fuse, which the library has opened, from the programs that this one starts. If it is killed
+// they would hold the mount up with nobody to answer, and whoever touches it would hang for good, they first.
+func keepDevice() {
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	for _, link := range open {
+		if to, _ := os.Readlink(link); to == "/dev/fuse" {
+			fd, _ := strconv.Atoi(filepath.Base(link))
+			syscall.CloseOnExec(fd)
+		}
+	}
 }
 
 // Cut takes the power away: from now on nothing is written any more. What

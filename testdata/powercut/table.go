@@ -27,28 +27,32 @@ type moment struct {
 	events int        // among which one is chosen
 	// before brings about what is needed, while values are written, and says whose disks are meant.
 	before func(*group, *values) ([]*machine, error)
+	// sign is what a start logs if the cut has met the moment, where it may miss; "": it cannot.
+	sign string
 }
 
 var moments = []moment{
-	{"a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, anybody},
-	{"a compaction", disk.Event{Path: "compacting", Renamed: true}, 5, linger},
-	{"the installation of a snapshot", disk.Event{Path: "incoming-", Renamed: true}, 8, leaveBehind},
-	{"a checkpoint of an unlisted table", disk.Event{Path: "checkpoint.journal"}, 16, awaitUnlisted},
-	{"the drafts of a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, awaitFreePages},
+	{"a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, anybody, ""},
+	{"a compaction", disk.Event{Path: "compacting", Renamed: true}, 5, linger, ""},
+	{"the installation of a snapshot", disk.Event{Path: "incoming-", Renamed: true}, 8, leaveBehind, ""},
+	{"a checkpoint of an unlisted table", disk.Event{Path: "checkpoint.journal"}, 16, awaitUnlisted, "to find its free pages"},
+	{"the drafts of a checkpoint", disk.Event{Path: "checkpoint.journal"}, 16, awaitFreePages, "loose=false"},
+	{"the loose drafts of a checkpoint", disk.Event{Path: "data.db"}, 8, outrun, "loose=true"},
 }
+
+// moreRounds is how often a moment that was missed is tried again.
+const moreRounds = 8
 
 // cutTable cuts the power at each of these moments, and in half of the starts after them.
 // Then every node must have every value as it was acknowledged.
 func cutTable(g *group, seed uint64, rounds int) error {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	v := newValues(rng.Uint64())
-	looked := func() int { return g.logged("to find its free pages") }
-	undone := func() int { return g.logged("undoing the last steps") }
-	for round := 0; round < rounds || looked() == 0 || undone() == 0; round++ { // the table may have been listed just before
-		if round == rounds+5 {
-			return fmt.Errorf("%d cuts have met an unlisted table, %d a draft", looked(), undone())
-		}
+	for round := range rounds + moreRounds {
 		for _, m := range moments {
+			if round >= rounds && (m.sign == "" || g.logged(m.sign) > 0) {
+				continue
+			}
 			story, err := m.cut(g, v, rng)
 			if err == nil {
 				err = errors.Join(g.start(), g.ready())
@@ -70,8 +74,17 @@ func cutTable(g *group, seed uint64, rounds int) error {
 			return fmt.Errorf("%w%s", err, out)
 		}
 	}
-	fmt.Printf("%d acknowledged values, none lost; %d starts finished a checkpoint, %d looked for free pages, %d undid drafts\n",
-		v.acked.Load(), g.logged("finished the checkpoint"), looked(), undone())
+	for _, m := range moments {
+		if m.sign == "" {
+			continue
+		}
+		met := g.logged(m.sign)
+		if met == 0 {
+			return fmt.Errorf("no cut has met %s", m.what)
+		}
+		fmt.Printf("%d starts found %s\n", met, m.what)
+	}
+	fmt.Printf("%d acknowledged values, none lost; %d starts finished a checkpoint\n", v.acked.Load(), g.logged("finished the checkpoint"))
 	return nil
 }
 
@@ -172,6 +185,19 @@ func awaitFreePages(g *group, v *values) ([]*machine, error) {
 	defer v.holds.Store(true)
 	return g.machines[1:2], await("the second node's table to have many free pages", func() bool {
 		return g.machines[1].gauges()("parlor_table_free_pages") > manyFree
+	})
+}
+
+// outrun slows the syncs of the second table down, and ends when far more rows wait than call for a checkpoint.
+func outrun(g *group, _ *values) ([]*machine, error) {
+	m := g.machines[1]
+	m.disk.Watch(func(e disk.Event) {
+		if e.Path == "data/table/data.db" {
+			time.Sleep(300 * time.Millisecond)
+		}
+	})
+	return g.machines[1:2], await("writes to outrun the second node's checkpoint", func() bool {
+		return m.gauges()("parlor_overlay_bytes") > 28<<20
 	})
 }
 

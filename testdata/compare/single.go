@@ -103,7 +103,7 @@ func elementLoads() []load {
 }
 
 // bulkLoads write more than a node keeps in memory until it is in its table, to keys
-// and members that are mostly new.
+// and members that are mostly new, and to streams that grow until each ends on a page of its own.
 func bulkLoads() []load {
 	bulk := func(name string, args ...string) load {
 		return load{name: name, args: append([]string{"-r", "10000000"}, args...), clients: 50, pipeline: 16, requests: 1_000_000}
@@ -112,6 +112,7 @@ func bulkLoads() []load {
 		bulk("HSET", "HSET", "hash:__rand_int__", "field", "1"),
 		bulk("ZADD", "ZADD", "scores", "__rand_int__", "member:__rand_int__"),
 		bulk("SET", "SET", "key:__rand_int__", "value"),
+		{name: "XADD", args: []string{"XADD", "stream:__rand_int__", "*", "field", value}, clients: 200, pipeline: 16, requests: 1_000_000},
 	}
 }
 

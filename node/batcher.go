@@ -41,6 +41,8 @@ type batcher struct {
 	rows    writtenRows
 	yield   int64 // see followYield
 	copies  copyWindow
+	dose    dose
+	ticks   atomic.Int64 // without an outcome: they are no bystanders
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
 	copied chan struct{}
 	// stamped is closed when the last entry that was given its time has landed, or never will; nil: there was none.
@@ -54,6 +56,7 @@ type batcher struct {
 	underWay atomic.Int64  // requests in entries that are under way
 	landed   chan struct{} // capacity 1: an entry is not any more
 	entries  stopwatch     // until they have landed
+	applying *stopwatch    // of the state machine
 	bytes    atomic.Uint64 // of these
 }
 
@@ -77,7 +80,7 @@ func (b *batcher) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		items, copies, done := scratch.items, scratch.load.copies, *b.stamped.Load()
+		items, copies, dosed, done := scratch.items, scratch.load.copies, scratch.dosed, *b.stamped.Load()
 		select {
 		case b.held <- struct{}{}:
 		case <-ctx.Done():
@@ -86,7 +89,7 @@ func (b *batcher) run(ctx context.Context) error {
 		}
 		b.underWay.Add(int64(items))
 		b.release()
-		started, before := time.Now(), b.rows.Written()
+		started, before, worked := time.Now(), b.rows.Written(), b.applying.soFar().Time
 		b.entries.begin(1)
 		b.bytes.Add(uint64(len(entry)))
 		b.pad(len(entry))
@@ -102,6 +105,9 @@ func (b *batcher) run(ctx context.Context) error {
 			b.entries.end()
 			b.metrics.entryLatency.UpdateDuration(started)
 			b.copies.landed(copies, b.rows.Written()-before)
+			if dosed {
+				b.dose.landed(time.Since(started), b.applying.soFar().Time-worked)
+			}
 			b.underWay.Add(-int64(items))
 			<-slots
 			select {
@@ -150,6 +156,7 @@ type batch struct {
 	items  int
 	load   load
 	owed   bool // the chunks have left no room for this member's own
+	dosed  bool
 }
 
 // next waits until there is something and makes an entry of it.
@@ -223,9 +230,9 @@ func (s *batch) gather(followers *inbox, own *pending, most load) {
 	*s = batch{own: s.own[:0], chunks: s.chunks[:0]}
 	switch {
 	case !waiting:
-		s.chunks, s.load = followers.take(s.chunks, most, false)
+		s.chunks, s.load = followers.take(s.chunks, most)
 	case !owed:
-		s.chunks, s.load = followers.take(s.chunks, most.half(), false)
+		s.chunks, s.load = followers.take(s.chunks, most.half())
 	}
 	s.items = itemsOf(s.chunks)
 	room := most.minus(s.load)
@@ -242,32 +249,42 @@ func (s *batch) gather(followers *inbox, own *pending, most load) {
 
 // gatherRest is gather of what may pass bulk, which is little.
 func (s *batch) gatherRest(followers *inbox, own *pending, most load) {
-	s.chunks, s.load = followers.take(s.chunks[:0], most.half(), true)
+	s.chunks, s.load = followers.takeRest(s.chunks[:0], most.half())
 	data, n, taken := own.takeRest(s.own[:0], most.half())
 	s.own, s.items, s.load = data, itemsOf(s.chunks)+n, s.load.plus(taken)
 }
 
 // bulkWaits says whether the next entry is to be without bulk: with it, it would have to wait.
-func (b *batcher) bulkWaits(most load) bool {
-	own, others := b.pending.queued(), b.inbox.queued()
-	bulk, rest := own.bulk.plus(others.bulk), own.rest.plus(others.rest)
-	if bulk.commands == 0 || b.weight(rest) >= passingEntry {
+func (b *batcher) bulkWaits(waiting byKind, most load) bool {
+	if waiting.bulk.commands == 0 || b.weight(waiting.rest) >= passingEntry {
 		return false
 	}
-	next := bulk.plus(rest).first(most)
+	next := waiting.all().first(most)
 	return b.brake.putsOff(b.weight(next), b.memory(next))
 }
 
-// fill makes an entry of what waits; nil if nothing does, or only bulk that is put off.
-func (b *batcher) fill(ctx context.Context, s *batch) []byte {
+// choose takes the requests of the next entry, and says whether they pass bulk that is put off.
+func (b *batcher) choose(s *batch) (passes bool) {
 	b.followYield()
+	own := b.pending.queued()
+	waiting := own.plus(b.inbox.queued())
 	most := load{b.limits.EntryBytes, fitting(b.yield, b.limits.EntryCommands), b.copies.size()}
-	passes := b.bulkWaits(most)
-	if passes {
+	dose := b.dose.limit(waiting, own.rest.commands > int(b.ticks.Load()) || b.inbox.hasBystander())
+	if dose > 0 {
+		most.commands = min(most.commands, dose)
+	}
+	if passes = b.bulkWaits(waiting, most); passes {
 		s.gatherRest(b.inbox, b.pending, most)
 	} else {
 		s.gather(b.inbox, b.pending, most)
 	}
+	s.dosed = dose > 0 && !passes
+	return passes
+}
+
+// fill makes an entry of what waits; nil if nothing does, or only bulk that is put off.
+func (b *batcher) fill(ctx context.Context, s *batch) []byte {
+	passes := b.choose(s)
 	if s.items == 0 {
 		if !passes {
 			b.brake.forget()

@@ -37,6 +37,7 @@ func whileBraked(t *testing.T, rate float64, test func(b *braked)) {
 		test(&braked{t: t, began: now, batcher: &batcher{
 			pending: newPending([16]byte{}, 1, table(), limits), inbox: newInbox(), limits: limits,
 			clock: new(leaderClock), metrics: newMetrics(metrics.NewSet()), brake: slow, passing: slow, rows: yielding(0),
+			dose: dose{table: new(busyTable), whole: limits.EntryCommands},
 		}})
 	})
 }
@@ -85,6 +86,20 @@ func TestAWriteGoesByAnImportThatWaitsForTheCheckpoint(t *testing.T) {
 			b.expect(2*shortBrake, "import")
 		})
 	}
+}
+
+func TestAFollowersWriteGoesByAnothersImport(t *testing.T) {
+	whileBraked(t, plenty, func(b *braked) {
+		time.Sleep(time.Minute) // the brake is off
+		b.write("b", bulkOf(3*b.limits.EntryCommands, increment("import"))...)
+		b.write("c", increment("chat"))
+		b.expect(time.Minute, "chat", "import")
+		b.rows = yielding(entryRows) // one command fills an entry: then they take turns
+		for _, next := range []string{"chat", "import", "chat", "import"} {
+			b.write("c", increment("chat"))
+			b.expect(time.Minute, next)
+		}
+	})
 }
 
 // Its client may have been told UNKNOWN, and this is his next write.

@@ -57,6 +57,8 @@ func (k *byKind) add(l load, bulk bool) {
 
 func (k *byKind) remove(l load, bulk bool) { k.add(load{}.minus(l), bulk) }
 
+func (k byKind) plus(o byKind) byKind { return byKind{k.bulk.plus(o.bulk), k.rest.plus(o.rest)} }
+
 func (k byKind) all() load { return k.bulk.plus(k.rest) }
 
 // copyWindow is how many commands that copy an entry may have: one at first.

@@ -279,6 +279,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.batcher = &batcher{
 		raft: n.raft, pending: n.pending, inbox: n.inbox, clock: n.clock, limits: n.opt.Limits, metrics: n.metrics,
 		brake: brake{table: n.db}, passing: brake{table: n.db}, rows: n.fsm, writeNothing: n.writeNothing,
+		dose: dose{table: n.db, whole: n.opt.Limits.EntryCommands}, applying: &n.applying,
 		held: make(chan struct{}, 1), landed: make(chan struct{}, 1),
 	}
 	n.news = commitNews{tell: n.tellCommit}

@@ -196,7 +196,7 @@ func TestAnInboxHoldsALimitedAmount(t *testing.T) {
 	}
 	put := make(chan error)
 	go func() { put <- b.put(t.Context(), full) }()
-	if got, _ := b.take(nil, load{}, false); len(got) != 1 {
+	if got, _ := b.take(nil, load{}); len(got) != 1 {
 		t.Fatalf("took %d", len(got))
 	}
 	if err := <-put; err != nil {

@@ -415,7 +415,7 @@ const noLimit = math.MaxInt
 // put is rowWriter.putSome, and chooses how full the pages become.
 func (w *writing) put(tx *bbolt.Tx, rows []row, most steps) (n int, err error) {
 	into := newRowWriter(tx, w.file.cache, w.memory[:0])
-	into.compares = w.again
+	into.compares, into.shares = w.again, w.db.shares.Load()
 	if n, err = into.putSome(rows, most); err != nil {
 		return n, err
 	}

@@ -212,6 +212,7 @@ type DB struct {
 	compactAfter time.Time    // … by itself before that
 	denseAt      uint64       // checkpoints, when the file was last found not worth compacting
 	hasty        atomic.Int32 // how many wait for disk who should not wait long
+	shares       atomic.Bool  // see ShareProcessor
 	installing   atomic.Int32 // … to install a snapshot
 
 	settled    chan struct{}  // closed while base is of a whole checkpoint; guarded by mu

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -132,6 +133,7 @@ type rowWriter struct {
 	memory []byte   // the last piece for values with their sums; all are used until the end of the transaction
 	// compares: a row that is there as it is to be is left alone, and with it its page.
 	compares bool
+	shares   bool // see DB.ShareProcessor
 }
 
 // newRowWriter gives a writer of the rows, with memory to use for their values.
@@ -155,7 +157,10 @@ func (w *rowWriter) putSome(rows []row, most steps) (n int, err error) {
 			if err := w.put(r.key, r.value); err != nil {
 				return n, err
 			}
-			if n++; n%some == 0 && w.nodes() >= int64(most.pages) {
+			if n++; w.shares && n%(2*some) == 0 {
+				runtime.Gosched()
+			}
+			if n%some == 0 && w.nodes() >= int64(most.pages) {
 				return n, nil
 			}
 		}

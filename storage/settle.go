@@ -145,6 +145,13 @@ func (db *DB) rests() float64 {
 // restless says whether one step follows the other at once.
 func (db *DB) restless() bool { return db.awaited() || db.rests() <= 0 }
 
+// Restless says whether a checkpoint is under way that does so.
+func (db *DB) Restless() bool { return db.writing.Load() && db.restless() }
+
+// ShareProcessor has checkpoints let other goroutines run every fraction of a millisecond, or no longer. The runtime
+// would let them keep a processor for 10 to 20 ms. It makes them up to a tenth slower where all processors are busy.
+func (db *DB) ShareProcessor(on bool) { db.shares.Store(on) }
+
 // room is how much of half of what may be written since the freeze is left, as a
 // part of it; below 0 it is more.
 func (db *DB) room() float64 {

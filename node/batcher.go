@@ -68,6 +68,7 @@ func (b *batcher) run(ctx context.Context) error {
 	defer b.pending.enough(0) // for who takes them then
 	slots := make(chan struct{}, b.limits.EntriesInFlight)
 	defer b.brake.forget()
+	defer b.dose.table.ShareProcessor(false)
 	scratch := batch{}
 	b.copied, b.heavy = nil, b.rows.Heavy()
 	for {

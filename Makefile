@@ -1,7 +1,7 @@
 # make            what there is to make
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 RACED       = ./storage/... ./raftfsm/... ./node/... ./resp/... ./core/... ./api/... ./pipeline/... ./crowd/...
-LONG        = $(shell find . -name '*_test.go' | xargs awk -F '[^A-Za-z0-9_]' '/^func Test/ { test = $$2 } /long\.Test/ { print test }' | paste -s -d '|' -)
+LONG        = $(shell find . -name '*_test.go' | xargs awk -F '[^A-Za-z0-9_]' '/^func (Test|Fuzz)/ { test = $$2 } /long\.(Test|Rounds)|rapid\.Check/ { print test }' | sort -u | paste -s -d '|' -)
 export CGO_ENABLED ?= 0
 
 help: ## this list
@@ -19,7 +19,7 @@ demo: ## three nodes, a demo shop and two agents on this machine
 test: ## everything that the README's test command runs
 	go test ./...
 
-long: ## the tests that it leaves out because they take seconds each (testdata/long)
+long: ## in full, the tests that it leaves out or cuts short (testdata/long)
 	go test -run '^($(LONG))$$' ./...
 
 check: ## gofmt, vet (for macOS and Windows too), module checksums, staticcheck; that the fault battery fits the sources

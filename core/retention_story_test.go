@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 const aDay = 24 * time.Hour
@@ -245,6 +246,7 @@ func TestRetentionIsShownAsItIsInForce(t *testing.T) {
 // TestYearsAreRemovedLittleByLittle: nobody has ever thought of it, and then
 // somebody does.
 func TestYearsAreRemovedLittleByLittle(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.agent("alice", 1)

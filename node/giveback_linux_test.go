@@ -100,6 +100,7 @@ func TestASmallDiskTakesAsMuchAgain(t *testing.T) {
 // A table that had much more in it than now needs little room where it is copied to: for
 // a backup that is put back, and for what a recovery keeps of before.
 func TestWhatIsFreeInTheTableTakesNoRoomInCopies(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := form(t, 1, func(o *Options) {
 		o.disk = func(string) folder.Disk { return folder.Disk{Total: 128 << 20, Free: 16 << 20} }

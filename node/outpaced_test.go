@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"golang.org/x/time/rate"
 )
 
@@ -35,6 +36,7 @@ func TestALeaderWhoseDiskHasBecomeSlowHandsOver(t *testing.T) {
 
 // Large entries take their time on the way to the others, whoever leads.
 func TestALeaderStaysWhenAllLinesAreThin(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const patience = 1500 * time.Millisecond
 	addresses := map[string][2]string{}

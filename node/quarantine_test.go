@@ -20,6 +20,7 @@ import (
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // drifting has a command that the named member carries out otherwise than the
@@ -242,6 +243,7 @@ func TestWithoutAMajorityTheFollowerYields(t *testing.T) {
 
 // The state hashes agree all the while, which says nothing of that.
 func TestRowsThatDifferAreDecidedOnWhileAVoterIsAway(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := form(t, 3, func(o *Options) {
 		settled(o)
@@ -387,6 +389,7 @@ func TestAnIdleGroupIsComparedWithoutLogEntries(t *testing.T) {
 
 // Under load the pieces are taken while entries come, and are equal.
 func TestABusyGroupIsCompared(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := form(t, 3, func(o *Options) {
 		drifting(o)

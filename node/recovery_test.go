@@ -14,6 +14,7 @@ import (
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/link"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // shortLog keeps next to nothing of the log behind a checkpoint.
@@ -124,6 +125,7 @@ func TestAMemberThatWasAwayTooLongIsSentASnapshot(t *testing.T) {
 // A member that has no room for the table that it is sent says so to whoever asks for the
 // group's status, and catches up once there is room.
 func TestAMemberWithoutRoomForASnapshotSaysSo(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := form(t, 3, shortLog)
 	f := g.follower()

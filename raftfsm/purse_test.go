@@ -12,6 +12,7 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 func budgetIs(bytes int64) func(*keyspace.Tx) keyspace.Cost {
@@ -168,13 +169,13 @@ func TestWritesAreTheSameWorkOnEveryNode(t *testing.T) {
 	reads, spared := newMember(t, alice), newMember(t, alice)
 	reads.follow()
 	reads.fsm.Record(true)
-	long := strings.Repeat("v", 2*keyspace.MaxElement)
-	for index := range uint64(300) {
+	value := strings.Repeat("v", 2*keyspace.MaxElement)
+	for index := range long.Rounds[uint64](300) {
 		var all, writes []Item
 		for len(all) < 60 {
 			args := cmd(maker.Command(maker.Pick(redistest.Templates...))...)
 			if len(all) == 0 {
-				args = cmd("SET", maker.Pick("string0", "string1"), long)
+				args = cmd("SET", maker.Pick("string0", "string1"), value)
 			}
 			spec := reads.table.Find(args[0])
 			if spec == nil || strings.HasPrefix(spec.Name, "FLUSH") {

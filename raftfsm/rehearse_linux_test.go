@@ -13,6 +13,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // twins are one member twice: with its table in memory, and on the disk only.
@@ -104,7 +105,7 @@ func (w *twins) apply(requests []command.Request) {
 // Random commands of all kinds stand behind two that wait for the disk. PARLOR_DIFFERENTIAL sets how many.
 func TestDifferentialOfAMemberThatRehearses(t *testing.T) {
 	t.Parallel()
-	total, seed := redistest.Game(t, 6000)
+	total, seed := redistest.Game(t, long.Rounds(6000))
 	w, maker := newTwins(t), redistest.Maker{R: rand.New(rand.NewPCG(seed, 0))}
 	for left, queue := total, 0; left > 0; queue += 2 {
 		if queue == queues || !w.isCold() {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Which way a command takes depends on what comes with it and on the state of its connection. So here few commands
@@ -16,7 +17,7 @@ import (
 // pipelines of any length. They are answered and counted as by Redis, at a node that is alone and at a follower.
 func TestDifferentialOfConversations(t *testing.T) {
 	t.Parallel()
-	total, seed := redistest.Game(t, 6000)
+	total, seed := redistest.Game(t, long.Rounds(6000))
 	for name, store := range map[string]Store{"alone": startNode(t), "a follower": startNodes(t, 2)[1]} {
 		t.Run(name, func(t *testing.T) {
 			both := []*testClient{dial(t, startServer(t, Config{}, store).Addr()), dial(t, startRedis(t, ""))}

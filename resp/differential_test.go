@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // TestDifferentialOverSockets runs random commands on a group of one and on a
@@ -18,7 +19,7 @@ func TestDifferentialOverSockets(t *testing.T) {
 }
 
 func differential(t *testing.T, real *redistest.Conn) {
-	total, seed := redistest.Game(t, 6000)
+	total, seed := redistest.Game(t, long.Rounds(6000))
 	srv := startServer(t, Config{}, startNode(t))
 	mine := redistest.Dial(t, srv.Addr().Network(), srv.Addr().String())
 	others := [2]*redistest.Conn{mine.Again(), real.Again()}

@@ -8,6 +8,7 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // domainSpecs stands in for the commands of the domain.
@@ -81,6 +82,7 @@ func TestKeysOfAllGenericCommandsAreFound(t *testing.T) {
 // Where options say which arguments are keys, the command and who guards keys each read them. No words in any place
 // make the two disagree so that a secret is changed or told.
 func TestNoOptionsHideAKey(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	store := newFakeStore()
 	c := dial(t, startServer(t, Config{}, store).Addr())

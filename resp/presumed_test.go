@@ -11,11 +11,13 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Workers renew their leases at about the last moment, and a supervisor at each node looks
 // whether they have run out. One that he has seen gone was not renewed.
 func TestALeaseThatWasSeenGoneIsNotRenewed(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const life, leases = 20 * time.Millisecond, 60
 	var all sync.WaitGroup

@@ -106,6 +106,7 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 // A burst of long messages waits for a crowd: it takes its memory once, and they get all of it. Bursts to as many
 // channels, of which each waits for one of them, do not fit.
 func TestALongMessageCountsOnce(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const crowd, burst = 12, 20
 	text := strings.Repeat("x", moreThanSocketsHold/burst)

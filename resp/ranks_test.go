@@ -11,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // walkedStore counts long reads.
@@ -27,6 +28,7 @@ func (s *walkedStore) WalkInLine(await func(chan<- struct{}) error, fn func(tx *
 // A leaderboard of many players, who win points all the time, answers as Redis
 // does, and is not walked from an end for each question.
 func TestLeaderboard(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, players := range []int{600, 2500, 6000} {
 		t.Run(strconv.Itoa(players), func(t *testing.T) { playLeaderboard(t, players) })

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/resp/wire"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // An operator lowers and raises the number of clients while they come.
@@ -63,6 +64,7 @@ func TestTimeoutChangesAtRuntime(t *testing.T) {
 // Clients that do not read use more memory together than is allowed: those that
 // use most go, who asked to stay stays, and the others do not notice.
 func TestClientsAreEvicted(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const limit = 24 << 20
 	srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())

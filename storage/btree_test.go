@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unsafe"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // keyShapes give the n-th key of some kind. Each is hard on another part of how nodes tell keys apart.
@@ -89,6 +91,7 @@ func (m *mirrored) check(t *testing.T, probes []string) {
 
 // A tree grows to three levels and is emptied again, in stretches and at random, and so are its copies, each in its own way.
 func TestATreeHasWhatAMapHas(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const keys, rounds = 12_000, 24
 	for name, key := range keyShapes() {

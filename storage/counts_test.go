@@ -44,7 +44,7 @@ func sameAsWalked(r Reader, prefix string, key []byte, n int64) (known bool, err
 // counted is what a walk finds.
 func TestCountsAreWhatAWalkFinds(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range long.Rounds[uint64](3) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		db := tempDB(t, Options{})
 		key := func() []byte {

@@ -10,11 +10,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // A data file that was compacted stays for who reads it still, goes when he has
 // left, and is left alone if somebody has given it another name.
 func TestAFormerFileGoesWithItsLastReader(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, linked := range []bool{false, true} {
 		t.Run(fmt.Sprintf("linked %v", linked), func(t *testing.T) {

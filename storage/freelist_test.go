@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"go.etcd.io/bbolt"
 )
 
@@ -199,6 +200,7 @@ func TestAStartAfterACrashFindsTheFreePages(t *testing.T) {
 
 // A start that was ended has not taken what it had not read yet for free, nor for damaged.
 func TestAStartThatReadsAllTellsHowFarItIsAndCanBeEnded(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCrowded(t)
 	c.rewrite()

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // A member of a set is a key here, and may have 16 KB. Whoever keeps so many keys has to
@@ -98,6 +100,7 @@ func TestCountingGivesUpBesideManyLongKeys(t *testing.T) {
 }
 
 func TestATableOfLongKeysIsCheckedInLittleMemory(t *testing.T) {
+	long.Test(t)
 	const rows, most = 1500, 256 << 10
 	db := openDB(t, memDir(t), Options{light: true})
 	defer db.Close()

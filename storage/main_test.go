@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // TestMain runs more tests side by side than there are processors: checkpoints and
@@ -14,6 +16,7 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
+	long.Properties()
 	m.Run()
 }
 

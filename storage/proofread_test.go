@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // worn is a table of three levels with free pages, whose values are empty, short, or take several pages.
@@ -60,6 +62,7 @@ func asWalked(rows Reader, _ State) (Auditor, error) {
 
 // The oracle is what a restore reads a backup's pages with.
 func TestAProofreaderRefusesWhatARestoreWould(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	good := sendAll(t, worn(t))
 	good = good[:len(good)-int(trailerSize)]

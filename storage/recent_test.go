@@ -5,13 +5,15 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // What is kept is what was written last, whatever came, changed, went and was
 // forgotten for want of room; and it stays within its room.
 func TestRecentRowsAreThoseWrittenLast(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range long.Rounds[uint64](20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		const pieces = 4
 		x, model := newRecent("kl", pieces*recentPiece), map[string]string{}

@@ -108,6 +108,7 @@ func TestAnyNodeOfATableIsSalvaged(t *testing.T) {
 
 // A checkpoint has ended the process in its middle. A repair changes nothing until it can prove all.
 func TestARepairTakesAnUnfinishedCheckpointIn(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	db, dir := worn(t), t.TempDir()
 	set(db, 8, "a", "precious")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"go.etcd.io/bbolt"
 )
 
@@ -380,6 +381,7 @@ func TestAStreamWaitsForTheCheckpointThatHasWrittenOverTheLast(t *testing.T) {
 }
 
 func TestPagesAreWellFilled(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, c := range []struct {
 		rows  string

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Layers that have long stretches to themselves, and meet now and then, read as a map does, wherever a walk begins and ends.
@@ -14,7 +16,7 @@ func TestStretchesEndWhereAnotherLayerHasARow(t *testing.T) {
 	t.Parallel()
 	const keys = 2000
 	name := func(i int) string { return fmt.Sprintf("key%04d", i) }
-	for seed := range uint64(20) {
+	for seed := range long.Rounds[uint64](20) {
 		rng, model := rand.New(rand.NewPCG(seed, 1)), map[string]string{}
 		db := openDB(t, memDir(t), Options{light: true})
 		db.hasty.Add(1)

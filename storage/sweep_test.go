@@ -55,6 +55,7 @@ func swept(t *testing.T, file []byte, most sweep) (rows map[string]string, damag
 }
 
 func TestATableIsCheckedAsItLiesOnTheDisk(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	want, file := usedTable(t, 8, 5*boltPage)
 	rows, damage, reads := swept(t, file, sweep{sweepPages, sweepBytes})

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // fillFeeds gives each of so many users a key of each type with 100 elements.
@@ -23,6 +25,7 @@ func (g *localGroup) fillFeeds(t *testing.T, users int) {
 // An application has feeds and queues for each of its users, and nobody has looked at them for long. No
 // argument names the rows that its commands need, and still they do not wait for the disk one after the other.
 func TestFeedsOnTheDiskOnly(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const users, apart = 60, 3
 	user := func(i int) string { return strconv.Itoa(i * apart) }

@@ -21,6 +21,7 @@ import (
 // wait for a second are told that nothing came, and not that they cannot be served, long after.
 // Nothing is taken for them, nor for one who has left, when the others are back.
 func TestWorkersWithoutAMajority(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGroup(t, 3, nil)
 	ctx := t.Context()

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/redis/go-redis/v9"
 )
 
 // The collector of one follower's log hangs, and that of the other has gone. Then the leader
 // dies. The two elect another, and stop in good order when they are told to.
 func TestNobodyReadsTheLog(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := layOutGroup(t, 3, nil)
 	pipes := map[*member]*os.File{}

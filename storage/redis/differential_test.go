@@ -8,6 +8,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // side is ours at the time of the wall, as a client reads it.
@@ -33,7 +34,7 @@ func TestDifferential(t *testing.T) {
 }
 
 func differential(t *testing.T, server *redistest.Conn) {
-	total, seed := redistest.Game(t, 10_000)
+	total, seed := redistest.Game(t, long.Rounds(10_000))
 	play := server.Templates()
 	m := server.Maker(rand.New(rand.NewPCG(seed, 0)))
 	for round := 0; total > 0; round++ {

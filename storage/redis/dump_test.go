@@ -13,6 +13,7 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // sortedUnless puts elements in order, unless theirs is to be compared.
@@ -259,6 +260,7 @@ func rdbLength(n int) string { return string(binary.BigEndian.AppendUint32([]byt
 // A small payload that stands for millions of elements is refused before it has
 // taken much.
 func TestASmallPayloadCannotTakeMuchMemory(t *testing.T) {
+	long.Test(t)
 	const size = 24 << 20
 	head := string(binary.LittleEndian.AppendUint32(nil, size)) + "\xff\xff"
 	packed := lzf(head, size-len(head)-1) // a listpack of zeros

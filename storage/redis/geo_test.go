@@ -7,11 +7,14 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // A search finds what looking at every member finds, wherever it is and however
 // large: over the date line, at the poles, round the world.
 func TestASearchMissesNobody(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOurs()
 	r := rand.New(rand.NewPCG(1, 1))

@@ -12,6 +12,7 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // A command that panics does so on every node, and again after each start. So
@@ -101,7 +102,7 @@ func (h hostile) check() {
 // the same on every processor: see make portable.
 func TestAHostileClientBreaksNothing(t *testing.T) {
 	t.Parallel()
-	total, seed := redistest.Game(t, 20_000)
+	total, seed := redistest.Game(t, long.Rounds(20_000))
 	told := redistest.Transcript(t)
 	for ; total > 0; seed++ {
 		h := newHostile(t, seed)
@@ -122,7 +123,7 @@ func FuzzCommands(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, text string) {
 		h := newHostile(t, seed)
-		h.play(100)
+		h.play(long.Rounds(100))
 		h.do(strings.Split(text, "\n")...)
 		h.check()
 	})

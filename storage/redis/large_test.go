@@ -239,6 +239,7 @@ func TestWritesCountWhatTheyTake(t *testing.T) {
 
 // A writer is given copies of what is in the data file. This test has the process to itself.
 func TestStringsThatWereLookedAtAreNotKept(t *testing.T) {
+	long.Test(t)
 	const keys, each = 40, 1 << 20
 	l := newLarge(t, keys)
 	var names []string

@@ -11,6 +11,7 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/keyspace/keyspacetest"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // effect is what must not differ between nodes.
@@ -96,7 +97,7 @@ func TestCommandsWaitForTheDiskOnceForManyRows(t *testing.T) {
 // One node of a group has the rows in memory, and another does not.
 func TestAColdTableChangesNoEffect(t *testing.T) {
 	t.Parallel()
-	total, seed := redistest.Game(t, 8000)
+	total, seed := redistest.Game(t, long.Rounds(8000))
 	for ; total > 0; total, seed = total-2000, seed+1 {
 		h := newHostile(t, seed)
 		cold := h.state.Rows.OnDisk(1)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Somebody reads as a whole what is larger than a reply may be, or names one large
 // value again and again: he is told so before it takes the memory, and what he
 // wanted to take away is still there.
 func TestRepliesHaveABound(t *testing.T) {
+	long.Test(t)
 	o := newOurs()
 	value := bytes.Repeat([]byte("v"), keyspace.MaxValue)
 	const n = keyspace.MaxReply/keyspace.MaxValue + 1

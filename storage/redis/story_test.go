@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 	"pgregory.net/rapid"
 )
 
@@ -300,6 +301,7 @@ func TestReplayGivesTheSameState(t *testing.T) {
 
 // What is drawn at random is spread over the whole collection.
 func TestRandomMembersAreSpread(t *testing.T) {
+	long.Test(t)
 	for _, size := range []int{10, 100, 2000} {
 		o := newOurs()
 		for i := range size {

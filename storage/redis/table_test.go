@@ -14,6 +14,7 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // node runs commands on the table that a node has.
@@ -97,7 +98,7 @@ func (n *node) checkpoint(t testing.TB) {
 // same hash. Each command was ended for its budget before, anywhere.
 func TestOnTheTableOfANode(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range long.Rounds[uint64](3) {
 		dir := t.TempDir()
 		memory, disk := newOurs(), openNode(t, dir)
 		m := &redistest.Maker{R: rand.New(rand.NewPCG(seed, 2)), Base: memory.state.Now/1000 + 100_000}

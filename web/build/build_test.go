@@ -5,10 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/evanw/esbuild/pkg/api"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 const webDir = ".."
@@ -133,6 +135,7 @@ func TestLogicOfTheBrowserSources(t *testing.T) {
 	for _, e := range from {
 		args = append(args, filepath.Join(o.Outdir, e.OutputPath+".js"))
 	}
+	t.Setenv("PARLOR_ROUNDS_PERCENT", strconv.Itoa(long.Rounds(100)))
 	out, err := exec.Command(node, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -441,8 +441,11 @@ test("stopped, it says and asks nothing more", async () => {
   assert.equal(c.sync.say({ op: "ping" }), false);
 });
 
+// A plain go test does a part of them: see testdata/long.
+const rounds = (all: number) => (all * Number((globalThis as any).process.env.PARLOR_ROUNDS_PERCENT ?? 100)) / 100;
+
 test("whatever breaks, each event arrives once and in order", async () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= rounds(30); seed++) {
     const r = random(seed);
     const g = new Group();
     const c = client(g, { random: r });
@@ -471,7 +474,7 @@ test("whatever breaks, each event arrives once and in order", async () => {
 });
 
 test("whatever breaks while state is loaded, the client has all that happened, and one socket", async () => {
-  for (let seed = 1; seed <= 100; seed++) {
+  for (let seed = 1; seed <= rounds(100); seed++) {
     const r = random(seed);
     const g = new Group();
     let loaded = { epoch: g.epoch, seq: 0 };

@@ -145,7 +145,7 @@ func (db *DB) rests() float64 {
 // restless says whether one step follows the other at once.
 func (db *DB) restless() bool { return db.awaited() || db.rests() <= 0 }
 
-// Restless says whether a checkpoint is under way that does so.
+// Restless says whether a checkpoint is under way and takes no rests.
 func (db *DB) Restless() bool { return db.writing.Load() && db.restless() }
 
 // ShareProcessor has checkpoints let other goroutines run every fraction of a millisecond, or no longer. The runtime

@@ -66,7 +66,7 @@ func TestADoseLeavesRoomForAllBystanders(t *testing.T) {
 	whileBraked(t, plenty, func(b *braked) {
 		b.dose.table = &busyTable{restless: true}
 		b.dose.less.Store(int64(b.limits.EntryCommands - leastDose))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the brake is off
 		b.write("a", slices.Concat(anImport(), anImport(), slices.Repeat([]command.Request{increment("crowd")}, 200))...)
 		b.expect(time.Minute, "crowd", "import")
 		if left := b.pending.queued().rest; left.commands > 0 {

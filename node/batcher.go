@@ -42,7 +42,6 @@ type batcher struct {
 	yield   int64 // see followYield
 	copies  copyWindow
 	dose    dose
-	ticks   atomic.Int64 // without an outcome: they are no bystanders
 	// copied is closed when the last entry with commands that copy has landed; nil: there was none.
 	copied chan struct{}
 	// stamped is closed when the last entry that was given its time has landed, or never will; nil: there was none.
@@ -267,10 +266,9 @@ func (b *batcher) bulkWaits(waiting byKind, most load) bool {
 // choose takes the requests of the next entry, and says whether they pass bulk that is put off.
 func (b *batcher) choose(s *batch) (passes bool) {
 	b.followYield()
-	own := b.pending.queued()
-	waiting := own.plus(b.inbox.queued())
+	waiting := b.pending.queued().plus(b.inbox.queued())
 	most := load{b.limits.EntryBytes, fitting(b.yield, b.limits.EntryCommands), b.copies.size()}
-	dose := b.dose.limit(waiting, own.rest.commands > int(b.ticks.Load()) || b.inbox.hasBystander())
+	dose := b.dose.limit(waiting, b.pending.hadBystander() || b.inbox.hasBystander())
 	if dose > 0 {
 		most.commands = min(most.commands, dose)
 	}

@@ -18,6 +18,8 @@ func TestWhenAnImportGoesInDoses(t *testing.T) {
 	chat := func(member string) func(*braked) {
 		return func(b *braked) { b.write(member, increment("chat")) }
 	}
+	tick := increment("tick")
+	tick.Upkeep = true
 	for name, c := range map[string]struct {
 		importer string
 		before   func(*braked)
@@ -34,8 +36,12 @@ func TestWhenAnImportGoesInDoses(t *testing.T) {
 			time.Sleep(writerStays)
 		}},
 		"not beside a tick": {importer: "a", before: func(b *braked) {
-			b.ticks.Add(1)
-			b.write("a", increment("tick"))
+			b.write("a", tick)
+		}},
+		"beside a client while ticks are under way": {importer: "a", dosed: true, before: func(b *braked) {
+			b.write("a", tick, tick)
+			b.entry()
+			chat("a")(b)
 		}},
 		"not beside the end of its own last pipeline": {importer: "b", before: func(b *braked) {
 			b.write("b", bulkOf(b.limits.EntryCommands+1, increment("import"))...)

@@ -34,6 +34,8 @@ type pending struct {
 	// doubtful: this member may be too far behind to hear of outcomes in time, as when
 	// a request that was taken has ended without one. See holdUntilCurrent.
 	doubtful atomic.Bool
+	// bystander: a request has come that is neither bulk nor upkeep. See hadBystander.
+	bystander atomic.Bool
 
 	mu      sync.Mutex
 	ring    []slot // of sequence number s: ring[s & (len-1)]
@@ -109,13 +111,13 @@ func (p *pending) start(reqs []command.Request, deadline time.Time, tell func([]
 // was is done.
 func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bool {
 	var few [64]load
-	loads, total, bulk := few[:0], 0, false
+	loads, total, bulk, awaited := few[:0], 0, false, false
 	for i := range reqs {
 		l, err := p.check(&reqs[i])
 		if loads, c.results[i].Err = append(loads, l), err; err != nil {
 			continue
 		}
-		total, bulk = total+l.bytes, bulk || reqs[i].Bulk
+		total, bulk, awaited = total+l.bytes, bulk || reqs[i].Bulk, awaited || !reqs[i].Bulk && !reqs[i].Upkeep
 		c.left++
 	}
 	p.mu.Lock()
@@ -146,6 +148,9 @@ func (p *pending) takeIn(c *call, reqs []command.Request, deadline time.Time) bo
 	}
 	c.last = p.end - 1
 	p.count += c.left
+	if awaited {
+		p.bystander.Store(true)
+	}
 	if p.untaken() >= p.few {
 		p.signal()
 	}

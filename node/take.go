@@ -121,6 +121,9 @@ func (p *pending) queued() byKind {
 	return byKind{p.loads.bulk.minus(p.way.loads.bulk), p.loads.rest.minus(p.way.loads.rest)}
 }
 
+// hadBystander says whether a client has written anything but bulk since it was called last.
+func (p *pending) hadBystander() bool { return p.bystander.Swap(false) }
+
 // enough tells whether at least few requests wait to be taken. If not, arrived
 // says so once they do, or once nothing that was taken is without an outcome.
 func (p *pending) enough(few int) bool {

@@ -103,10 +103,8 @@ func (p *tickPace) beWary() { p.portion = min(p.portion, max(p.whole/firstParts,
 func (n *Node) proposeTicks(ctx context.Context, limits, whole int64) (done int64, took time.Duration) {
 	var ticks []command.Request
 	for ; limits > 0; limits -= whole {
-		ticks = append(ticks, command.Request{Commands: []command.Args{n.opt.Tick(min(limits, whole))}})
+		ticks = append(ticks, command.Request{Upkeep: true, Commands: []command.Args{n.opt.Tick(min(limits, whole))}})
 	}
-	n.batcher.ticks.Add(int64(len(ticks)))
-	defer n.batcher.ticks.Add(-int64(len(ticks)))
 	for _, r := range n.Propose(ctx, ticks) {
 		if err := tickFault(r); err != nil {
 			n.complaining("what time has come for could not be done: expired keys stay, and the chat's timers wait", err)

@@ -47,7 +47,9 @@ func Unchanged(tx *keyspace.Tx, watches []Watch) bool {
 type Request struct {
 	DB uint8 // database that the commands run in
 	// Bulk lets later requests that are not bulk go before it while many wait, even those of the same call. It is not in the log.
-	Bulk     bool
+	Bulk bool
+	// Upkeep says that no client waits for it, so bulk is not slowed down for its sake. It is not in the log either.
+	Upkeep   bool
 	Commands []Args
 	Watches  []Watch
 	Selects  []Select // in order of Before, for transactions that change the database

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -110,20 +111,7 @@ func (s *session) describe(input int) string {
 	s.mu.Lock()
 	name, libName, libVer := s.name, s.libName, s.libVer
 	s.mu.Unlock()
-	flags, last := "N", "NULL"
-	queued := s.queued.Load()
-	if queued >= 0 {
-		flags = "x"
-	}
-	if s.unblock.Load() != nil || s.held.Load() {
-		flags = "b"
-	}
-	if s.subscriptions() > 0 {
-		flags = "P"
-	}
-	if t := s.trackingFlags(); t != "" {
-		flags = strings.TrimPrefix(flags, "N") + t
-	}
+	last := "NULL"
 	if e := s.lastCmd.Load(); e != nil {
 		last = e.lower
 	}
@@ -136,9 +124,21 @@ func (s *session) describe(input int) string {
 	now := time.Now()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
 		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		s.id, s.addr, s.laddr, s.id%math.MaxInt32, name, int64(now.Sub(s.since).Seconds()), int64(s.idle().Seconds()), flags, s.db.Load(),
-		heard[byChannel], heard[byPattern], heard[byShard], queued,
+		s.id, s.addr, s.laddr, s.id%math.MaxInt32, name, int64(now.Sub(s.since).Seconds()), int64(s.idle().Seconds()), s.flags(), s.db.Load(),
+		heard[byChannel], heard[byPattern], heard[byShard], s.queued.Load(),
 		input, s.txBytes.Load(), s.guard.out.waiting(), s.memory(), last, s.userName(), s.redirection(), s.proto.Load(), libName, libVer)
+}
+
+// flags gives the letters of CLIENT LIST, in Redis's order.
+func (s *session) flags() string {
+	letter := func(l string, holds bool) string {
+		if holds {
+			return l
+		}
+		return ""
+	}
+	return cmp.Or(letter("O", s.monitoring.Load())+letter("P", s.subscriptions() > 0)+letter("x", s.queued.Load() >= 0)+
+		letter("b", s.unblock.Load() != nil || s.held.Load())+s.trackingFlags()+letter("e", s.guard.out.noEvict.Load()), "N")
 }
 
 func clientList(s *session, args [][]byte) (command.Reply, error) {

@@ -73,6 +73,9 @@ func TestClientsAreEvicted(t *testing.T) {
 	protected := dial(t, srv.Addr())
 	protected.want("+OK", "CLIENT", "SETNAME", "protected")
 	protected.want("+OK", "CLIENT", "NO-EVICT", "ON")
+	if got := protected.do("CLIENT", "INFO"); !strings.Contains(got, " flags=e ") {
+		t.Errorf("an operator is not told that he is: %s", got)
+	}
 	greedy := []*testClient{protected}
 	for range 5 {
 		greedy = append(greedy, dial(t, srv.Addr()))
@@ -317,7 +320,7 @@ func TestPause(t *testing.T) {
 	tx.want("+QUEUED", "SET", "k2", "v")
 	tx.write(frame("EXEC"))
 	waitBlocked(t, srv, 2)
-	if got := admin.do("CLIENT", "LIST"); strings.Count(got, "flags=b") != 2 {
+	if got := admin.do("CLIENT", "LIST"); !strings.Contains(got, "flags=b ") || !strings.Contains(got, "flags=xb ") {
 		t.Errorf("CLIENT LIST does not show who is held up: %s", got)
 	}
 	for range 10 {

@@ -20,7 +20,7 @@ func (m *member) follow() *[]string {
 		for _, e := range effects {
 			fmt.Fprintf(&b, " %s/%d", e.Args[0], e.Request)
 			for _, c := range e.Changes {
-				fmt.Fprintf(&b, " %s=%s:%d>%d", c.Key, [...]string{"made", "changed", "removed", "expired", "consumer", "replaced"}[c.What], c.Before, c.After)
+				fmt.Fprintf(&b, " %s=%s:%d>%d", c.Key, [...]string{"made", "changed", "removed", "expired", "fields", "consumer", "replaced"}[c.What], c.Before, c.After)
 			}
 		}
 		told = append(told, fmt.Sprint(index, b.String()))

@@ -252,6 +252,8 @@ func TestKeyEventsOfAGroup(t *testing.T) {
 		l.want(`["psubscribe" "*" :1]`, "PSUBSCRIBE", "*")
 		listeners = append(listeners, l)
 	}
+	writer.want(":2", "HSET", "cart", "kept", "v", "reserved", "v")
+	writer.want("[:1]", "HPEXPIRE", "cart", "20", "FIELDS", "1", "reserved")
 	writer.want("+OK", "SET", "lease", "v", "PX", "20")
 	waitFor(t, "the lease to expire", func() bool { return writer.do("EXISTS", "lease") == ":0" })
 	tick := command.Request{Commands: []command.Args{command.New("SYSTEM.TICK", "100")}} // as the leader sends it
@@ -268,7 +270,7 @@ func TestKeyEventsOfAGroup(t *testing.T) {
 			got = append(got, strings.Trim(f[2][len(`"__keyevent@0__:`):], `"`)+" "+strings.Trim(f[3], `"`))
 		}
 		text := strings.Join(got, ", ")
-		if !strings.HasPrefix(text, "set lease, expire lease, expired lease, site.create site:demo") || strings.Contains(text, "secret:") || strings.Contains(text, "system:") {
+		if !strings.HasPrefix(text, "hset cart, hexpire cart, set lease, expire lease, expired lease, hexpired cart, site.create site:demo") || strings.Contains(text, "secret:") || strings.Contains(text, "system:") {
 			t.Errorf("listener %d heard %s", i, text)
 		}
 	}

@@ -204,7 +204,7 @@ func (t *tracking) changed(index uint64, effects []command.Effect) {
 				t.tellEverything()
 				clear(broadcast)
 			case c.What == keyspace.ConsumerMade:
-			case c.What == keyspace.Expired: // nobody's doing
+			case c.What == keyspace.Expired, c.What == keyspace.FieldsExpired: // nobody's doing
 				t.invalidate(index, c.Key, 0)
 				t.collect(broadcast, c.Key, 0)
 			default:

@@ -4,12 +4,13 @@ package keyspace
 type What uint8
 
 const (
-	Made         What = iota // there was no such key
-	Changed                  // there is another value, or another expiry
-	Removed                  // by a command
-	Expired                  // because its time had come
-	ConsumerMade             // in a group of the stream
-	Replaced                 // its database was emptied or exchanged: any key of any database; no Key
+	Made          What = iota // there was no such key
+	Changed                   // there is another value, or another expiry
+	Removed                   // by a command
+	Expired                   // because its time had come, or after FieldsExpired that of all its fields
+	FieldsExpired             // some of a hash were taken away because theirs had
+	ConsumerMade              // in a group of the stream
+	Replaced                  // its database was emptied or exchanged: any key of any database; no Key
 )
 
 // Change is one thing that happened to a key. A command may do several to one
@@ -41,6 +42,13 @@ func (t *Tx) recordReplaced() {
 	}
 	if n := len(t.changes); t.recording && (n == 0 || t.changes[n-1].What != Replaced) {
 		t.changes = append(t.changes, Change{What: Replaced})
+	}
+}
+
+// recordExpiredFields is told of so many that go, before the hash is saved.
+func (t *Tx) recordExpiredFields(o *object, n int64) {
+	if t.recording && n > 0 {
+		t.record(FieldsExpired, o, o.storedCount-n)
 	}
 }
 

@@ -153,6 +153,9 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 		}
 	}
 	past := t.someDue(o) && t.past(t.timeOf(o, field))
+	if past {
+		t.recordExpiredFields(o, 1)
+	}
 	if at != keepTime || past {
 		t.setTime(o, field, max(at, 0))
 	}
@@ -204,7 +207,7 @@ func (t *Tx) hsetTimed(o *object, field, value []byte, at int64) (created, ok bo
 			all[i].at = at
 		}
 	}
-	return i < 0, o.layFields(all)
+	return i < 0, t.layAnew(o, all)
 }
 
 func (t *Tx) spillHash(o *object) error {
@@ -212,6 +215,7 @@ func (t *Tx) spillHash(o *object) error {
 		return err
 	}
 	all := t.fields(o)
+	t.recordExpiredFields(o, o.count-int64(len(all)))
 	o.body, o.timing, o.count = nil, timing{}, int64(len(all))
 	for _, f := range all {
 		t.buf = elementRow(t.buf[:0], rowHash, o.id, f.field)
@@ -249,6 +253,7 @@ func (t *Tx) HDelAll(key []byte, fields [][]byte) (removed int64, err error) {
 // expired, it is removed with them, and did not expire itself.
 func (t *Tx) saveHash(o *object) {
 	if t.expired(o) {
+		t.recordExpiredFields(o, o.count)
 		o.count, o.timing = 0, timing{}
 	}
 	t.unspill(o, rowHash)
@@ -267,7 +272,7 @@ func (t *Tx) hdel(o *object, field []byte) bool {
 		all := t.fields(o)
 		i := index(all, field)
 		if i >= 0 {
-			o.layFields(slices.Delete(all, i, i+1))
+			t.layAnew(o, slices.Delete(all, i, i+1))
 		}
 		return i >= 0
 	}
@@ -341,6 +346,7 @@ func (t *Tx) unspillTimed(o *object) {
 			live = append(live, f)
 		}
 	}
+	t.recordExpiredFields(o, int64(len(all)-len(live)))
 	t.discard(o)
 	o.forgetRows()
 	o.layFields(live)

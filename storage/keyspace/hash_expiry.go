@@ -115,6 +115,16 @@ func (o *object) layFields(fields []timedField) bool {
 	return true
 }
 
+// layAnew is layFields for what a change has made of Tx.fields.
+func (t *Tx) layAnew(o *object, fields []timedField) bool {
+	due := t.dueCount(o)
+	if !o.layFields(fields) {
+		return false
+	}
+	t.recordExpiredFields(o, due)
+	return true
+}
+
 // index gives the place of a field among fields, -1: it is not there.
 func index(fields []timedField, field []byte) int {
 	for i := range fields {
@@ -243,7 +253,7 @@ func (t *Tx) dueCount(o *object) (n int64) {
 func (t *Tx) sweepFields(o *object, limit int) (done int) {
 	if !o.apart {
 		before := o.count
-		o.layFields(t.fields(o))
+		t.layAnew(o, t.fields(o))
 		done = int(before - o.count)
 	} else {
 		var gone [][]byte
@@ -262,10 +272,13 @@ func (t *Tx) sweepFields(o *object, limit int) (done int) {
 		if o.timed != 0 {
 			o.firstDue = next
 		}
-		t.unspill(o, rowHash)
 		done = len(gone)
+		t.recordExpiredFields(o, int64(done))
+		t.unspill(o, rowHash)
 	}
+	told := len(t.changes)
 	t.save(o)
+	t.changes = t.changes[:told] // nothing else has happened to it
 	return max(done, 1)
 }
 
@@ -376,7 +389,7 @@ func (t *Tx) setFieldTime(o *object, field []byte, at int64) error {
 	if !o.apart {
 		all := t.fields(o)
 		all[index(all, field)].at = at
-		if o.layFields(all) {
+		if t.layAnew(o, all) {
 			return nil
 		}
 		if err := t.spillHash(o); err != nil {

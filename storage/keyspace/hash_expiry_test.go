@@ -345,7 +345,7 @@ func TestTheLastLivingFieldIsDeleted(t *testing.T) {
 		must(t, s, func(tx *keyspace.Tx) error {
 			tx.Record()
 			n, err := tx.HDelAll(b("h"), [][]byte{b("lives")})
-			if got := tx.Changes(); n != 1 || len(got) != 1 || got[0].What != keyspace.Removed {
+			if got := tx.Changes(); n != 1 || len(got) != 2 || got[0].What != keyspace.FieldsExpired || got[1].What != keyspace.Removed {
 				t.Errorf("%d fields were deleted, which is told as %+v", n, got)
 			}
 			return err

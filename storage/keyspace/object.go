@@ -357,6 +357,9 @@ func (t *Tx) remove(o *object) {
 		what := Removed
 		if t.expired(o) {
 			what = Expired
+			if o.gone() != o.expire {
+				t.recordExpiredFields(o, o.count)
+			}
 			t.lapsed++
 		}
 		if t.recording {

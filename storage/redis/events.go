@@ -79,6 +79,7 @@ type keyEffect struct {
 	db             uint8
 	key            string
 	expired        bool // what was there had expired
+	fieldsExpired  bool // some of its fields had, or with expired all
 	existed        bool // when the command began to do anything
 	exists         bool
 	changed        bool // the value, not only a group of a stream
@@ -103,13 +104,14 @@ func keyEffects(changes []keyspace.Change) []keyEffect {
 		if !known {
 			at = len(all)
 			places[name{c.DB, c.Key}] = at
-			all = append(all, keyEffect{db: c.DB, key: c.Key, existed: c.What == keyspace.Changed || c.What == keyspace.Removed || c.What == keyspace.ConsumerMade,
-				before: c.Before, exists: c.What == keyspace.ConsumerMade})
+			all = append(all, keyEffect{db: c.DB, key: c.Key, existed: c.What != keyspace.Made, exists: true, before: c.Before})
 		}
 		e := &all[at]
 		switch c.What {
 		case keyspace.Expired:
 			e.expired, e.existed, e.exists, e.before = true, false, false, 0
+		case keyspace.FieldsExpired:
+			e.fieldsExpired, e.before = true, c.After
 		case keyspace.Removed:
 			e.exists, e.changed, e.length = false, true, 0
 		case keyspace.ConsumerMade:
@@ -133,6 +135,17 @@ func (v *events) tell(class EventClass, name string, e *keyEffect) {
 	}
 }
 
+func (v *events) tellExpired(e *keyEffect) {
+	switch {
+	case e.fieldsExpired:
+		if v.tell(EventHash, "hexpired", e); e.expired {
+			v.tell(EventGeneric, "del", e)
+		}
+	case e.expired:
+		v.tell(EventExpired, "expired", e)
+	}
+}
+
 func (v *events) tellNew(e *keyEffect) {
 	if !e.existed && e.exists {
 		v.tell(EventNew, "new", e)
@@ -145,7 +158,7 @@ func (v *events) tellGone(e *keyEffect) {
 	}
 }
 
-// Events gives the events of what a command did, as Redis 7.0 tells them, in
+// Events gives the events of what a command did, as Redis 7.0 tells them (7.4 of fields that expire), in
 // its order. Of keys that SCAN does not list nothing is told. A command of the
 // domain, or any other that is not known here, tells of each key under its own
 // name.
@@ -155,18 +168,14 @@ func Events(effect *command.Effect) []Event {
 	rule, known := eventRules[strings.ToUpper(string(effect.Args[0]))]
 	if known && rule.all != nil {
 		for i := range effects {
-			if effects[i].expired {
-				v.tell(EventExpired, "expired", &effects[i])
-			}
+			v.tellExpired(&effects[i])
 		}
 		rule.all(&v, effects)
 		return v.all
 	}
 	for i := range effects {
 		e := &effects[i]
-		if e.expired {
-			v.tell(EventExpired, "expired", e)
-		}
+		v.tellExpired(e)
 		switch {
 		case !known:
 			if e.changed {
@@ -227,12 +236,12 @@ func places(name string) eventRule {
 
 // sets is the rule of SET and its kin; expires says whether there is an
 // expiry.
-func sets(expires func(args [][]byte) bool) eventRule {
+func sets(expires func(options [][]byte) bool) eventRule {
 	return eventRule{one: func(v *events, e *keyEffect) {
 		v.tellNew(e)
 		if e.exists {
 			v.tell(EventString, "set", e)
-			if expires(v.args) {
+			if expires(v.args[3:]) {
 				v.tell(EventGeneric, "expire", e)
 			}
 		}
@@ -243,13 +252,16 @@ func sets(expires func(args [][]byte) bool) eventRule {
 func always([][]byte) bool { return true }
 func never([][]byte) bool  { return false }
 
-func hasExpiry(args [][]byte) bool { return hasWord(args, 3, "EX", "PX", "EXAT", "PXAT") }
+func hasExpiry(options [][]byte) bool { return hasWord(options, "EX", "PX", "EXAT", "PXAT") }
 
-// hasWord says whether one of some keywords is among the arguments from one on.
-func hasWord(args [][]byte, from int, words ...string) bool {
-	for i := from; i < len(args); i++ {
+// hasWord says whether one of some keywords is among options. What follows FIELDS is none.
+func hasWord(options [][]byte, words ...string) bool {
+	for _, option := range options {
+		if is(option, "FIELDS") {
+			break
+		}
 		for _, w := range words {
-			if is(args[i], w) {
+			if is(option, w) {
 				return true
 			}
 		}
@@ -318,7 +330,7 @@ func nothing(*events, *keyEffect) {}
 func getexEvents(v *events, e *keyEffect) {
 	switch {
 	case !e.exists:
-	case hasWord(v.args, 2, "PERSIST"):
+	case hasWord(v.args[2:], "PERSIST"):
 		v.tell(EventGeneric, "persist", e)
 	default:
 		v.tell(EventGeneric, "expire", e)
@@ -331,7 +343,7 @@ func hexpireEvents(v *events, e *keyEffect) {
 	switch {
 	case e.length < e.before:
 		v.tell(EventHash, "hdel", e)
-	case hasWord(v.args, 2, "PERSIST"):
+	case hasWord(v.args[2:], "PERSIST"):
 		v.tell(EventHash, "hpersist", e)
 	default:
 		v.tell(EventHash, "hexpire", e)
@@ -342,10 +354,9 @@ func hexpireEvents(v *events, e *keyEffect) {
 func hsetexEvents(v *events, e *keyEffect) {
 	v.tellNew(e)
 	v.tell(EventHash, "hset", e)
-	if e.exists && hasExpiry(v.args) {
-		v.tell(EventHash, "hexpire", e)
+	if hasExpiry(v.args[2:]) {
+		hexpireEvents(v, e)
 	}
-	v.tellGone(e)
 }
 
 // mpopEvent finds out which end LMPOP and its kin took from.
@@ -374,7 +385,7 @@ func zaddEvent(args [][]byte) string {
 		switch {
 		case is(args[i], "INCR"):
 			return "zincr"
-		case !hasWord(args[i:i+1], 0, "NX", "XX", "GT", "LT", "CH"):
+		case !hasWord(args[i:i+1], "NX", "XX", "GT", "LT", "CH"):
 			return "zadd" // the scores begin
 		}
 	}

@@ -29,6 +29,8 @@ type ours struct {
 	rand  *rand.Rand
 	db    uint8
 	trial keyspace.Tx
+	// effects is told what each write has done, unless it is nil.
+	effects func(*command.Effect)
 }
 
 func newOurs() *ours {
@@ -61,7 +63,7 @@ func (o *ours) do(args ...string) command.Reply {
 		tried, inVain := o.try(spec, raw)
 		call.Index = o.state.Index + 1
 		before := o.state.Hash
-		err = o.state.Write(run)
+		err = o.write(raw, run)
 		if inVain && (o.state.Hash != before || !reflect.DeepEqual(tried.Unpacked(), outcome(reply, err))) {
 			panic(fmt.Sprintf("tried out, %q changes nothing and gives %q; it gives %q, and the hash is %x after %x", args, show(tried), show(outcome(reply, err)), o.state.Hash, before))
 		}
@@ -71,6 +73,21 @@ func (o *ours) do(args ...string) command.Reply {
 		rows.end()
 	}
 	return outcome(reply, err)
+}
+
+// write runs fn as the next entry of the log.
+func (o *ours) write(args command.Args, fn func(*keyspace.Tx) error) error {
+	if o.effects == nil {
+		return o.state.Write(fn)
+	}
+	return o.state.Write(func(tx *keyspace.Tx) error {
+		tx.Record()
+		err := fn(tx)
+		if changes := tx.Changes(); err == nil && len(changes) > 0 {
+			o.effects(&command.Effect{Args: args, Changes: changes})
+		}
+		return err
+	})
 }
 
 // fleeting gives rows that are gone afterwards, as those of a data file may be: no reply must point into them.

@@ -146,5 +146,18 @@ func (c *Conn) Unwaiting(args ...string) command.Reply {
 	return r[2].Elems[0]
 }
 
+// Heard gives the messages that a subscriber over RESP2 has been sent since it was called last.
+func (c *Conn) Heard() (messages []command.Reply) {
+	c.t.Helper()
+	for r := c.Do("PING"); r.Elems[0].Text() != "pong"; {
+		messages = append(messages, r)
+		var err error
+		if r, err = ReadReply(c.r); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	return messages
+}
+
 // Select changes the database.
 func (c *Conn) Select(db string) { c.Do("SELECT", db) }

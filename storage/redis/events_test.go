@@ -182,3 +182,33 @@ func lifeOfAHash(m *redistest.Maker) (made, changes [][]string) {
 	}
 	return made, changes
 }
+
+// Likewise for keys, and any command that comes upon them.
+func TestKeysAreToldToHaveExpiredWhoeverRemovesThem(t *testing.T) {
+	t.Parallel()
+	m := &redistest.Maker{R: rand.New(rand.NewPCG(redistest.Seed(t), 5)), Base: 1_800_000_000, Careful: true}
+	late, prompt := newTold(), newTold()
+	both := func(args ...string) {
+		late.do(args...)
+		prompt.do(args...)
+	}
+	byKey := func(a, b string) int { return strings.Compare(a[strings.Index(a, " "):], b[strings.Index(b, " "):]) }
+	for range long.Rounds(12_000) {
+		template := m.Pick(redistest.Templates...)
+		if strings.Contains(template, "DB") || strings.HasPrefix(template, "FLUSH") { // they tell nothing of what they take away
+			continue
+		}
+		args := m.Command(template)
+		if len(args) > 1 && m.R.IntN(3) == 0 {
+			both("PEXPIRE", args[1+m.R.IntN(len(args)-1)], "1")
+		}
+		late.state.Now++
+		prompt.state.Now++
+		prompt.sweep(math.MaxInt)
+		both(args...)
+		late.sweep(math.MaxInt)
+		if got, want := slices.SortedStableFunc(slices.Values(late.heard()), byKey), slices.SortedStableFunc(slices.Values(prompt.heard()), byKey); !slices.Equal(got, want) {
+			t.Fatalf("%.20q tells\n%q, want\n%q", args, got, want)
+		}
+	}
+}

@@ -35,6 +35,22 @@ func TestCommandsAreDescribedAsInRedis(t *testing.T) {
 	}
 }
 
+// A user who may only write a key may have its fields expire, as in the servers that have such commands.
+func TestDifferentialOfWhatCommandsDoWithHashes(t *testing.T) {
+	ours := describeAll(t, startServer(t, Config{}, newFakeStore()).Addr())
+	redistest.Each(t, func(t *testing.T, server *redistest.Conn) {
+		if !server.Later() || server.Valkey() {
+			t.Skip("they are those of Redis 7.4 and later")
+		}
+		for name, redis := range describeAll(t, server.Addr()) {
+			const categories, keySpecs = 5, 7
+			if own, has := ours[name]; has && strings.Contains(redis[categories], "@hash") && (own[categories] != redis[categories] || own[keySpecs] != redis[keySpecs]) {
+				t.Errorf("%s is %q, in Redis %q", name, own, redis)
+			}
+		}
+	})
+}
+
 // describedOtherwise: channels are no keys, and what is refused is refused in
 // all its forms.
 func describedOtherwise() []string {

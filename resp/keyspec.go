@@ -64,7 +64,7 @@ func keySpecTexts() [][2]string {
 		{"RO access @STREAMS:1..-1/1/2", "xread"},
 		{"RO access @STREAMS:4..-1/1/2", "xreadgroup"},
 		{"RW access @1..-1", "pfcount"},
-		{"RW access delete @1", "getdel lpop rpop spop zpopmax zpopmin"},
+		{"RW access delete @1", "getdel hgetdel lpop rpop spop zpopmax zpopmin"},
 		{"RW access delete @1#", "lmpop zmpop"},
 		{"RW access delete @1, OW insert @2", "renamenx"},
 		{"RW access delete @1, OW update @2", "rename"},
@@ -78,7 +78,8 @@ func keySpecTexts() [][2]string {
 		{"RW delete @2", "xgroup|delconsumer xgroup|destroy"},
 		{"RW insert @1", "append hsetnx linsert lpush lpushx pfadd rpush rpushx sadd"},
 		{"RW insert @2", "xgroup|create xgroup|createconsumer"},
-		{"RW update @1", "expire expireat geoadd hmset hset lset persist pexpire pexpireat setrange xack xadd xclaim xsetid zadd"},
+		{"RW update @1", "expire expireat geoadd hexpire hexpireat hmset hpersist hpexpire hpexpireat hset hsetex lset persist " +
+			"pexpire pexpireat setrange xack xadd xclaim xsetid zadd"},
 		{"RW update @1, RO access @2..-1", "sinterstore"},
 		{"RW update @2", "xgroup|setid"},
 		{"not_key @1", "spublish"},

@@ -8,7 +8,7 @@ import "strings"
 // the tips and the commands that have them.
 func tipTexts() [][2]string {
 	return [][2]string{
-		{"nondeterministic_output", "client|info client|list dump hrandfield hscan lastsave migrate object|encoding object|freq " +
+		{"nondeterministic_output", "client|info client|list dump hpttl hrandfield hscan httl lastsave migrate object|encoding object|freq " +
 			"object|idletime object|refcount pttl spop srandmember sscan time ttl xadd xautoclaim xclaim xinfo|consumers xpending " +
 			"xtrim zrandmember zscan"},
 		{"nondeterministic_output_order", "command command|docs command|info command|list hgetall hkeys hvals module|list sdiff sinter smembers sunion"},

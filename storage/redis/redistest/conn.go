@@ -36,11 +36,13 @@ func Dial(t testing.TB, network, addr string) *Conn {
 	return &Conn{t: t, conn: conn, r: bufio.NewReader(conn)}
 }
 
+// Addr is the server's.
+func (c *Conn) Addr() net.Addr { return c.conn.RemoteAddr() }
+
 // Again is another connection to the same server.
 func (c *Conn) Again() *Conn {
 	c.t.Helper()
-	addr := c.conn.RemoteAddr()
-	again := Dial(c.t, addr.Network(), addr.String())
+	again := Dial(c.t, c.Addr().Network(), c.Addr().String())
 	again.known = c.known
 	return again
 }

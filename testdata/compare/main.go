@@ -52,6 +52,7 @@ type system interface {
 type figure struct {
 	perSecond     float64
 	p50, p99, max float64 // ms
+	cost          cost
 }
 
 func main() {
@@ -157,7 +158,7 @@ func run(p programs, only *regexp.Regexp, clients, seconds, rounds int) error {
 		}
 	}
 	fmt.Printf("%d CPUs, %d clients, values of %d bytes, %d rounds of %d s, medians\n\n", runtime.NumCPU(), clients, len(value), rounds, seconds)
-	fmt.Printf("| system | SET/s | p50 | p99 | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|\n")
+	fmt.Printf("| system | SET/s | p50 | p99 | parlor is | with 95 %% | µs a write: the busiest server | the others | the clients |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	for i, r := range rows {
 		if len(r.figures) == 0 {
 			continue
@@ -166,7 +167,7 @@ func run(p programs, only *regexp.Regexp, clients, seconds, rounds int) error {
 		if ours := rows[r.beside].figures; len(ours) > 0 && r.beside != i {
 			ratio = verdict(ours, r.figures)
 		}
-		fmt.Printf("| %s | %.0f | %.1f ms | %.1f ms | %s |\n", r.name, m.perSecond, m.p50, m.p99, ratio)
+		fmt.Printf("| %s | %.0f | %.1f ms | %.1f ms | %s | %s |\n", r.name, m.perSecond, m.p50, m.p99, ratio, m.cost)
 	}
 	return nil
 }
@@ -212,7 +213,7 @@ func write(sets []func(string) error, duration time.Duration) (figure, error) {
 	var wg sync.WaitGroup
 	var failed atomic.Pointer[error]
 	latencies := make([][]time.Duration, len(sets))
-	begin := time.Now()
+	before, begin := usageNow(), time.Now()
 	for i, set := range sets {
 		wg.Add(1)
 		go func() {
@@ -228,7 +229,7 @@ func write(sets []func(string) error, duration time.Duration) (figure, error) {
 		}()
 	}
 	wg.Wait()
-	elapsed := time.Since(begin)
+	elapsed, after := time.Since(begin), usageNow()
 	if err := failed.Load(); err != nil {
 		return figure{}, *err
 	}
@@ -244,5 +245,6 @@ func write(sets []func(string) error, duration time.Duration) (figure, error) {
 	return figure{
 		perSecond: float64(len(all)) / elapsed.Seconds(),
 		p50:       ms(len(all) / 2), p99: ms(len(all) * 99 / 100), max: ms(len(all) - 1),
+		cost: after.since(before, len(all)),
 	}, nil
 }

@@ -31,6 +31,9 @@ func TestMonitorShowsCommands(t *testing.T) {
 
 	// One that does not read is dropped, and nobody waits for it.
 	op.want("+OK", "MONITOR")
+	if got := c.do("CLIENT", "LIST"); !strings.Contains(got, " flags=O ") {
+		t.Errorf("another operator does not see him: %s", got)
+	}
 	large := strings.Repeat("x", 100<<10)
 	waitFor(t, "the monitor to go", func() bool {
 		c.do("ECHO", large)

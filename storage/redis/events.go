@@ -158,10 +158,10 @@ func (v *events) tellGone(e *keyEffect) {
 	}
 }
 
-// Events gives the events of what a command did, as Redis 7.0 tells them (7.4 of fields that expire), in
-// its order. Of keys that SCAN does not list nothing is told. A command of the
-// domain, or any other that is not known here, tells of each key under its own
-// name.
+// Events gives the events of what a command did, as Redis 7.0 tells them (7.4 of
+// fields that expire), in its order. Of keys that SCAN does not list nothing is told.
+// A command of the domain, or any other that is not known here, tells of each key
+// under its own name.
 func Events(effect *command.Effect) []Event {
 	v := events{args: effect.Args}
 	effects := keyEffects(effect.Changes)

@@ -117,6 +117,9 @@ func (o *object) layFields(fields []timedField) bool {
 
 // layAnew is layFields for what a change has made of Tx.fields.
 func (t *Tx) layAnew(o *object, fields []timedField) bool {
+	if !t.recording {
+		return o.layFields(fields)
+	}
 	due := t.dueCount(o)
 	if !o.layFields(fields) {
 		return false

@@ -54,7 +54,7 @@ func (s *session) debug(args [][]byte) (command.Reply, error) {
 	case len(args) == 3 && (sub == "QUICKLIST-PACKED-THRESHOLD" || sub == "DICT-RESIZING" || sub == "PAUSE-CRON"):
 		return command.OK, nil // about what there is not here
 	}
-	return command.Reply{}, command.Errorf("ERR", "unknown subcommand or wrong number of arguments for '"+string(cut(args[1], maxQuoted))+"'. Try DEBUG HELP.")
+	return command.Reply{}, errSubArity("DEBUG", args[1])
 }
 
 func debugHelp() command.Reply {

@@ -79,8 +79,7 @@ func pubsubSubcommands(spec func(string, int, string, string, ...command.Arg) co
 			spec: spec(name, -2, since, "Lists the channels that somebody listens to on this node.", command.Arg{Name: "pattern", Type: "pattern", Optional: true}),
 			run: func(s *session, args [][]byte) (command.Reply, error) {
 				if len(args) > 3 {
-					return command.Reply{}, command.Errorf("ERR", "unknown subcommand or wrong number of arguments for '"+
-						string(cut(args[1], maxQuoted))+"'. Try PUBSUB HELP.")
+					return command.Reply{}, errSubArity("PUBSUB", args[1])
 				}
 				var pattern []byte
 				if len(args) == 3 {

@@ -166,7 +166,7 @@ func (l *slowlog) reset() {
 func slowlogGet(s *session, args [][]byte) (command.Reply, error) {
 	n := 10
 	if len(args) > 3 {
-		return command.Reply{}, command.ErrArity("slowlog|get")
+		return command.Reply{}, errSubArity("SLOWLOG", args[1])
 	}
 	if len(args) == 3 {
 		v, err := strconv.Atoi(string(args[2]))

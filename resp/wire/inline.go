@@ -33,7 +33,7 @@ func inlineArg(s []byte) (arg []byte, n int, ok bool) {
 	arg = []byte{}
 	for i := 0; i < len(s); {
 		switch c := s[i]; {
-		case isBlank(c):
+		case isBlank(c) && c != '\v' && c != '\f': // which Redis takes for blanks between words only
 			return arg, i, true
 		case c == '"' || c == '\'':
 			var used int

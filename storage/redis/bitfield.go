@@ -34,7 +34,7 @@ func bitType(arg []byte) (signed bool, width int, err error) {
 // parseFieldOps reads the operations; readOnly allows GET alone.
 func parseFieldOps(args [][]byte, readOnly bool) ([]fieldOp, error) {
 	var ops []fieldOp
-	overflow := byte('w')
+	overflow, writes := byte('w'), false
 	for len(args) > 0 {
 		op := fieldOp{overflow: overflow}
 		n := 4
@@ -65,15 +65,16 @@ func parseFieldOps(args [][]byte, readOnly bool) ([]fieldOp, error) {
 			return nil, err
 		}
 		if op.kind != 'g' {
-			if readOnly {
-				return nil, command.Errorf("ERR", "BITFIELD_RO only supports the GET subcommand")
-			}
+			writes = true
 			if op.value, err = intArg(args[3]); err != nil {
 				return nil, err
 			}
 		}
 		ops = append(ops, op)
 		args = args[n:]
+	}
+	if readOnly && writes {
+		return nil, command.Errorf("ERR", "BITFIELD_RO only supports the GET subcommand")
 	}
 	return ops, nil
 }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func hashCommands() []entry {
@@ -157,7 +158,7 @@ func hincrbyfloat(c *command.Call, args [][]byte) (command.Reply, error) {
 }
 
 func hscan(c *command.Call, args [][]byte) (command.Reply, error) {
-	cursor, o, err := scanArgs(args, scanNoValues)
+	cursor, o, err := scanArgs(c, args, keyspace.Hash, scanNoValues)
 	if err != nil {
 		return command.Reply{}, err
 	}

@@ -322,13 +322,16 @@ func scan(c *command.Call, args [][]byte) (command.Reply, error) {
 	return scanReply(next, &items, nil)
 }
 
-// scanArgs reads what HSCAN, SSCAN and ZSCAN have after the key.
-func scanArgs(args [][]byte, also int) (cursor uint64, o scanOptions, err error) {
+// scanArgs reads what HSCAN, SSCAN and ZSCAN have after the key. Redis looks at the key before the options: where there is none they may be anything.
+func scanArgs(c *command.Call, args [][]byte, typ keyspace.Type, also int) (cursor uint64, o scanOptions, err error) {
 	if cursor, err = parseCursor(args[2]); err != nil {
 		return 0, o, err
 	}
-	o, err = parseScan(args[3:], also)
-	return cursor, o, err
+	// The walk tells of a key that is missing or of another type.
+	if o, err = parseScan(args[3:], also); err != nil && c.Type(args[1]) == typ {
+		return 0, o, err
+	}
+	return cursor, o, nil
 }
 
 func dbsize(c *command.Call, _ [][]byte) (command.Reply, error) {

@@ -164,7 +164,7 @@ func srandmember(c *command.Call, args [][]byte) (command.Reply, error) {
 }
 
 func sscan(c *command.Call, args [][]byte) (command.Reply, error) {
-	cursor, o, err := scanArgs(args, 0)
+	cursor, o, err := scanArgs(c, args, keyspace.Set, 0)
 	if err != nil {
 		return command.Reply{}, err
 	}

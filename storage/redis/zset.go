@@ -233,7 +233,7 @@ func zrankWithScore(c *command.Call, args [][]byte, reverse bool) (command.Reply
 }
 
 func zscan(c *command.Call, args [][]byte) (command.Reply, error) {
-	cursor, o, err := scanArgs(args, 0)
+	cursor, o, err := scanArgs(c, args, keyspace.ZSet, 0)
 	if err != nil {
 		return command.Reply{}, err
 	}

@@ -49,6 +49,9 @@ golden: ## rewrite the golden files from what the code does now; read the diff
 differential: ## a million random commands against a real redis-server, a million over sockets, a million hostile ones, and a million on a cold table
 	PARLOR_DIFFERENTIAL=1000000 go test ./storage/redis ./resp ./core ./raftfsm -run 'Differential|Hostile' -count=1 -timeout 60m -v
 
+mob: ## VISITS=20000 connections do all that clients can, to each other too, and leave in all ways: nothing hangs or stays behind
+	PARLOR_MOB=$(or $(VISITS),20000) go test ./resp -run 'TestAMobLeavesNothingBehind$$' -count=1 -timeout 60m -v
+
 redis-suite: build ## Redis's own tests, of a checkout of 7.0.15 at REDIS_SRC=…, against this build (UNITS=…; Linux, tclsh)
 	testdata/redis-suite/run.sh $(CURDIR)/parlor "$(REDIS_SRC)" $(UNITS)
 
@@ -128,5 +131,5 @@ damage: ## every byte of a log cut off, every bit turned over, every crash twice
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
+.PHONY: help build release demo test long check race shaken web golden differential mob redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

@@ -7,7 +7,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -461,4 +464,34 @@ func TestClosedTable(t *testing.T) {
 		}
 	}
 	_ = db.Stats()
+}
+
+func TestACheckpointSharesItsProcessorWhenItIsToldTo(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that a neighbour runs only when he is let
+	db := tempDB(t, Options{})
+	db.ShareProcessor(true)
+	rows := make([]row, stepRows)
+	for i := range rows {
+		rows[i] = row{key: fmt.Appendf(nil, "row %05d", i), value: []byte("value")}
+	}
+	tx, err := db.file.bolt.Begin(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tx.Rollback()
+
+	var done atomic.Bool
+	var neighbour sync.WaitGroup
+	turns := 0
+	neighbour.Go(func() {
+		for ; !done.Load(); turns++ {
+			runtime.Gosched()
+		}
+	})
+	n, err := (&writing{db: db, file: db.file}).put(tx, rows, db.opt.steps.ofAnyPages())
+	done.Store(true)
+	neighbour.Wait()
+	if err != nil || n != len(rows) || turns < n/100 {
+		t.Errorf("a neighbour had %d turns while %d rows of %d were put (%v)", turns, n, len(rows), err)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -218,12 +219,13 @@ func (r *rowdy) ask(replies *bufio.Reader, round int) error {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	sending.Go(func() { _, _ = io.WriteString(r.conn, text) }) // the reader hears of it, too
-	for {
+	for last := "nothing"; ; {
 		reply, err := readReply(replies)
 		if err != nil {
 			_ = r.conn.SetDeadline(time.Now())
-			return err
+			return fmt.Errorf("%w, having read %.100s", err, last)
 		}
+		last = reply
 		if reply == strconv.Quote(word) || reply == fmt.Sprintf("[%q %q]", "pong", word) {
 			r.answered += int64(len(r.said) - before)
 			return nil
@@ -257,8 +259,8 @@ func (r *rowdy) batch() string {
 
 func (r *rowdy) command(templates []string) string {
 	template := r.Pick(templates...)
-	// A spoiled one might wait for ever.
-	r.Careful = strings.Contains(template, "$t") || strings.Contains(template, "BLOCK") || strings.Contains(template, "WAIT")
+	// A spoiled one might wait for ever, or make a user who may not PING.
+	r.Careful = slices.ContainsFunc([]string{"$t", "BLOCK", "WAIT", "SETUSER"}, func(word string) bool { return strings.Contains(template, word) })
 	args := r.Command(strings.ReplaceAll(template, "$t", "0.001|0.02"))
 	r.said = append(r.said, fmt.Sprintf("%.40q", args))
 	for i, arg := range args {

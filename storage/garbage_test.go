@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -142,12 +143,12 @@ func TestWhatIsDeletedAlreadyIsNotFiled(t *testing.T) {
 	t.Parallel()
 	for _, point := range []string{"journal-named", "checkpoint-step", "checkpoint-published"} {
 		t.Run(point, func(t *testing.T) {
-			dir, crashed, armed := memDir(t), memDir(t), false
+			dir, crashed := memDir(t), memDir(t)
+			var armed atomic.Bool
 			opt := Options{LookedUp: "eh", CompactBytes: -1, steps: steps{rows: 16, bytes: 1 << 20}, light: true, Logger: slog.New(slog.DiscardHandler)}
 			opt.Crash = func(at string) {
-				if armed && at == point {
+				if at == point && armed.Swap(false) {
 					copyFolder(t, dir, crashed)
-					armed = false
 				}
 			}
 			w := &waste{db: openDB(t, dir, opt)}
@@ -163,7 +164,7 @@ func TestWhatIsDeletedAlreadyIsNotFiled(t *testing.T) {
 			b.SetRun(run)
 			b.Commit(w.db.state)
 			w.set(slices.Concat(w.object(5, 3000), w.object(7, 3000), []string{"g" + objectID(6), "z"})...)
-			armed = true
+			armed.Store(true)
 			checkpoint(t, w.db)
 			w.wait(t)
 			w.check(t)

@@ -36,7 +36,13 @@ func TestAMobLeavesNothingBehind(t *testing.T) {
 	const atATime = 48
 	visits, _ := strconv.Atoi(os.Getenv("PARLOR_MOB"))
 	nodes := startNodes(t, 3)
-	log := slog.New(slog.NewTextHandler(failingWriter{t}, &slog.HandlerOptions{Level: slog.LevelError}))
+	logged := &logText{}
+	t.Cleanup(func() { // when the servers have closed
+		if text := logged.String(); text != "" {
+			t.Errorf("the servers have logged\n%s", text)
+		}
+	})
+	log := slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelError}))
 	config := Config{ClientMemory: 8 << 20, LongBytes: 1 << 20, PubsubLimit: 1 << 20, OutputLimit: 1 << 20}
 	bare, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -78,14 +84,6 @@ func TestAMobLeavesNothingBehind(t *testing.T) {
 		defer func() { t.Logf("server %d has %s", i, cmp.Or(keptFor(srv), "nothing")) }()
 		waitFor(t, "a server to forget its clients", func() bool { return keptFor(srv) == "" })
 	}
-}
-
-// failingWriter fails a test with what is written to it.
-type failingWriter struct{ t *testing.T }
-
-func (w failingWriter) Write(b []byte) (int, error) {
-	w.t.Errorf("the server has logged %s", b)
-	return len(b), nil
 }
 
 // keptFor names what a server has for clients.

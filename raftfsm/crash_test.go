@@ -72,8 +72,16 @@ func quietLog(t *testing.T, dir string) *LogStore {
 	return NewLogStore(w, func(err error) { t.Errorf("fatal: %v", err) })
 }
 
+// filedLog is a log with its files, which go on writing in their folder until they are closed too.
+type filedLog struct {
+	*wal.WAL
+	files *LogFiles
+}
+
+func (l filedLog) Close() error { return errors.Join(l.WAL.Close(), l.files.Close()) }
+
 // openWAL opens a log in files of a size.
-func openWAL(t *testing.T, dir string, size int) *wal.WAL {
+func openWAL(t *testing.T, dir string, size int) filedLog {
 	t.Helper()
 	files, err := NewLogFiles(dir, size)
 	if err != nil {
@@ -84,7 +92,7 @@ func openWAL(t *testing.T, dir string, size int) *wal.WAL {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return w
+	return filedLog{w, files}
 }
 
 // hit copies what is on disk now.

@@ -147,7 +147,7 @@ func TestALogWhoseLastAppendOfASegmentIsTornGoesOn(t *testing.T) {
 func TestTheLastFileIsMissedOnceItWasBegun(t *testing.T) {
 	const size = 64 << 10
 	dir := t.TempDir()
-	store := func(w *wal.WAL, index uint64) {
+	store := func(w filedLog, index uint64) {
 		t.Helper()
 		if err := errors.Join(w.StoreLog(mendEntry(index)), w.DeleteRange(index+1, index+1)); err != nil { // which waits for the next file
 			t.Fatal(err)

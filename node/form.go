@@ -47,17 +47,11 @@ func initGroup(ctx context.Context, opts Options, restore func(*Node) error) (Fo
 	if err := opts.check(); err != nil {
 		return Formed{}, err
 	}
-	lock, err := folder.Lock(opts.Dir)
+	lock, err := folder.Claim(opts.Dir)
 	if err != nil {
 		return Formed{}, err
 	}
 	defer lock.Close()
-	if err := folder.CheckVacant(opts.Dir); err != nil {
-		return Formed{}, err
-	}
-	if err := folder.Clear(opts.Dir); err != nil {
-		return Formed{}, err
-	}
 	id := folder.Identity{Format: 1, State: folder.StateForming, ClusterID: uuid.NewString(), NodeID: uuid.NewString(), Listen: opts.Listen}
 	if restore != nil {
 		id.State = folder.StateRestoring

@@ -53,10 +53,13 @@ func TestAnEmptyFolderBelongsToNobody(t *testing.T) {
 func TestDataWithoutAnIdentityIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	g := &group{t: t}
-	dir := t.TempDir()
-	must(t, os.Mkdir(filepath.Join(dir, folder.Log), 0o700))
-	_, err := Init(t.Context(), g.options(dir))
-	wantCode(t, err, fault.Damaged)
+	for _, lost := range []string{folder.Log, folder.Table} {
+		dir := t.TempDir()
+		_, err := Init(t.Context(), g.options(dir))
+		must(t, errors.Join(err, os.Remove(filepath.Join(dir, folder.IdentityFile)), os.RemoveAll(filepath.Join(dir, lost))))
+		_, err = Init(t.Context(), g.options(dir))
+		wantCode(t, err, fault.Damaged)
+	}
 }
 
 // serve forms a group in a folder that is nobody's, and clears it first. And a member whose start is

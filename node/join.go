@@ -75,7 +75,7 @@ func Join(ctx context.Context, opts Options, server, tokenText string) (Joined, 
 	if err := opts.check(); err != nil {
 		return Joined{}, err
 	}
-	lock, err := folder.Lock(opts.Dir)
+	lock, err := folder.Claim(opts.Dir)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -88,12 +88,6 @@ func Join(ctx context.Context, opts Options, server, tokenText string) (Joined, 
 }
 
 func joinInto(ctx context.Context, opts Options, server, tokenText string) (folder.Identity, error) {
-	if err := folder.CheckVacant(opts.Dir); err != nil {
-		return folder.Identity{}, err
-	}
-	if err := folder.Clear(opts.Dir); err != nil { // of an interrupted init, join or reset
-		return folder.Identity{}, err
-	}
 	// First: whatever goes wrong from here on, nobody must take the folder for one in
 	// which a group may form by itself.
 	id := folder.Identity{Format: 1, State: folder.StateJoining, NodeID: uuid.NewString(), Listen: opts.Listen}

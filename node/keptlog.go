@@ -79,7 +79,7 @@ func (n *Node) keepFrom(first, usual uint64) uint64 {
 // checkLongLog fails if the log may not stay longer than usual until the next checkpoint.
 func (n *Node) checkLongLog() error {
 	u := n.usage(false)
-	if size := n.opt.logSize(); size > n.opt.Limits.logMost()+keptTables*u.table {
+	if size := folder.LogSize(n.opt.Dir); size > n.opt.Limits.logMost()+keptTables*u.table {
 		return fmt.Errorf("it does not take writes as fast as they come, and the log has grown to %s", folder.SizeText(size))
 	}
 	for _, d := range u.disks {

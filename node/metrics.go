@@ -6,6 +6,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/parlorchat/parlor/metric"
+	"github.com/parlorchat/parlor/node/folder"
 )
 
 // nodeMetrics are what an operator's monitoring reads.
@@ -81,7 +82,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_raft_term", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("parlor_raft_commit_index", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("parlor_raft_last_index", func() float64 { return float64(n.raft.LastIndex()) })
-	gauge("parlor_log_bytes", func() float64 { return float64(n.opt.logSize()) })
+	gauge("parlor_log_bytes", func() float64 { return float64(folder.LogSize(n.opt.Dir)) })
 	gauge("parlor_applied_index", func() float64 { return float64(n.Applied()) })
 	gauge("parlor_apply_backlog_entries", func() float64 { return float64(n.backlog()) })
 	gauge("parlor_long_entry_seconds", func() float64 {

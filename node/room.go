@@ -219,23 +219,12 @@ func Room(dir string) (short string, table uint64) {
 // logComing is by how much the log may grow before its beginning is cut off.
 func (o *Options) logComing() uint64 {
 	most := o.Limits.logMost()
-	return most - min(most, o.logSize())
+	return most - min(most, folder.LogSize(o.Dir))
 }
 
 // logMost is how many bytes the files of the log take at most, unless more is kept for a member (keptlog.go).
 func (l Limits) logMost() uint64 {
 	return uint64(l.LogBytes + l.OverlayBytes + 2*int64(l.SegmentBytes)) // one is being filled, one is spare
-}
-
-// logSize is how many they take.
-func (o *Options) logSize() (size uint64) {
-	entries, _ := os.ReadDir(filepath.Join(o.Dir, folder.Log)) // there may be no log yet
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // else it was cut off just now
-			size += uint64(info.Size())
-		}
-	}
-	return size
 }
 
 // watchingRoom looks at the room regularly, and sooner if much is written.

@@ -266,9 +266,9 @@ func (f *logFile) Sync() error {
 // anew; MendLog knows better by this word. It is the name of an empty file, and comes to disk
 // when it may: if it fails, or is lost, a start knows less.
 func markBegun(path string) {
-	word := begunWord(path)
-	if old, _ := filepath.Glob(filepath.Join(filepath.Dir(path), begunPrefix+"*")); len(old) > 0 {
-		_ = os.Rename(old[0], word)
+	dir, word := filepath.Dir(path), begunWord(path)
+	if old, _ := fs.Glob(os.DirFS(dir), begunPrefix+"*"); len(old) > 0 {
+		_ = os.Rename(filepath.Join(dir, old[0]), word)
 	} else if f, err := os.Create(word); err == nil {
 		_ = f.Close()
 	}

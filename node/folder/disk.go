@@ -28,6 +28,17 @@ func TableDisk(disk func(string) Disk, dir string) func() storage.Disk {
 	}
 }
 
+// LogSize is how many bytes the files of the log take in a data folder.
+func LogSize(dir string) (size uint64) {
+	entries, _ := os.ReadDir(filepath.Join(dir, Log)) // there may be no log yet
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // else it was cut off just now
+			size += uint64(info.Size())
+		}
+	}
+	return size
+}
+
 // Ballast is how large the file of a data folder is that only takes room; 0 if
 // there is none.
 func Ballast(dir string) uint64 {

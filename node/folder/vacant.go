@@ -3,10 +3,13 @@ package folder
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 
 	"github.com/parlorchat/parlor/node/fault"
 )
@@ -26,15 +29,55 @@ func CheckVacant(dir string) error {
 	return err
 }
 
-// holdsData says whether a folder has, or may have, a log or a table.
+// Claim takes a folder that belongs to nobody, as Lock does, and clears it of what an
+// interrupted init, join or reset has left. Errors are those of CheckOwn, Lock and CheckVacant.
+func Claim(dir string) (io.Closer, error) {
+	if err := CheckOwn(dir); err != nil { // first: Lock would leave its file there
+		return nil, err
+	}
+	lock, err := Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err = CheckVacant(dir); err == nil {
+		err = Clear(dir)
+	}
+	if err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	return lock, nil
+}
+
+// CheckOwn refuses, with the code EXISTS, a folder of which Clear would remove what is somebody else's:
+// a member's files have everyday names, which /var, /etc and the folder of any application have too.
+// They count as a member's beside an identity, which is written before them and removed after them, or beside its data.
+func CheckOwn(dir string) error {
+	var there []string
+	for _, name := range memberFiles() {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			there = append(there, name)
+		}
+	}
+	if len(there) == 0 || holdsData(dir) {
+		return nil
+	}
+	_, err := ReadIdentity(dir)
+	if e := (*fault.Error)(nil); errors.As(err, &e) && (e.Code == fault.NotFormed || e.Code == fault.Damaged) {
+		return fault.New(fault.Exists, fmt.Sprintf("%s does not look like a node's folder, and has what a node would remove: %s; nothing was changed: give a folder of its own with --data-dir, or move that away", dir, strings.Join(there, ", ")))
+	}
+	return err
+}
+
+// holdsData says whether a folder has, or may have, a log or a table: by a file of each that it is never without.
 func holdsData(dir string) bool {
-	return slices.ContainsFunc([]string{Log, Table}, func(name string) bool {
+	return slices.ContainsFunc([]string{filepath.Join(Log, "wal-meta.db"), filepath.Join(Table, "data.db")}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
-		return !errors.Is(err, fs.ErrNotExist)
+		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 	})
 }
 
-// Clear removes what an interrupted Init has left.
+// Clear removes the member of a folder that CheckOwn has passed.
 func Clear(dir string) error {
 	for _, name := range memberFiles() {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
-// Prefix is what the names of staging folders begin with.
-const Prefix = "restore-"
+// Pattern matches the names of staging folders, and none that an operator gives to his backups.
+const Pattern = "restore-*.staging"
 
 // Table is a backup on its way to become the group's state.
 type Table struct {
@@ -28,7 +29,7 @@ type Table struct {
 
 // Open makes an empty table of a group in a folder beside a member's.
 func Open(parent, clusterID string) (*Table, error) {
-	dir, err := os.MkdirTemp(parent, Prefix)
+	dir, err := os.MkdirTemp(parent, Pattern)
 	if err != nil {
 		return nil, err
 	}
@@ -129,12 +130,12 @@ func (s *Table) Remove() {
 
 // Reap removes what an interrupted restore has left in a data folder.
 func Reap(dir string) error {
-	left, err := filepath.Glob(filepath.Join(dir, Prefix+"*"))
+	left, err := fs.Glob(os.DirFS(dir), Pattern) // dir is no pattern
 	if err != nil {
 		return err
 	}
-	for _, path := range left {
-		if err := os.RemoveAll(path); err != nil {
+	for _, name := range left {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("clearing the remains of an interrupted restore: %w", err)
 		}
 	}

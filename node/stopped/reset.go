@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/uuid"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/staging"
@@ -17,7 +18,7 @@ import (
 // it served at, and backups in it, stay. It gives who the member was, as far
 // as that can be read. If it is interrupted, the folder belongs to nobody
 // already, and Reset can be called again. The error has the code NOTFORMED if
-// there is nothing to remove, LOCKED if the member runs.
+// there is nothing to remove, EXISTS if it may be somebody else's, LOCKED if the member runs.
 func Reset(dir string) (folder.Identity, error) {
 	found := false
 	for _, name := range []string{folder.IdentityFile, folder.Log, folder.Table, folder.Certificates} {
@@ -30,20 +31,24 @@ func Reset(dir string) (folder.Identity, error) {
 	if !found {
 		return folder.Identity{}, fault.New(fault.NotFormed, dir+" belongs to no member: there is nothing to reset")
 	}
+	if err := folder.CheckOwn(dir); err != nil {
+		return folder.Identity{}, err
+	}
 	lock, err := folder.Lock(dir)
 	if err != nil {
 		return folder.Identity{}, err
 	}
 	defer lock.Close()
 	id, err := folder.ReadIdentity(dir)
-	if err == nil {
-		// First, so that nobody starts a member on half of its data, which
-		// would have forgotten what it has promised.
-		left := id
-		left.State = folder.StateForming
-		if err := left.Write(dir); err != nil {
-			return id, err
-		}
+	left := id
+	if err != nil {
+		left = folder.Identity{Format: 1, NodeID: uuid.NewString()}
+	}
+	// First, so that nobody starts a member on half of its data, which would have
+	// forgotten what it has promised, or takes that half for somebody else's.
+	left.State = folder.StateForming
+	if err := left.Write(dir); err != nil {
+		return id, err
 	}
 	return id, errors.Join(folder.Clear(dir), staging.Reap(dir), removeSocket(dir))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -84,15 +83,7 @@ func statStorage(dir string, id folder.Identity) (s StorageStats, err error) {
 	s = StorageStats{
 		NodeID: id.NodeID, ClusterID: f.ClusterID, Index: f.State.Index, StateHash: f.State.Hash.String(),
 		TableBytes: f.FileBytes, FreeBytes: f.FreeBytes, PageSize: f.PageSize, Unfinished: f.Unfinished, Disk: folder.DiskOf(dir),
-	}
-	files, err := filepath.Glob(filepath.Join(dir, folder.Log, "*"))
-	if err != nil {
-		return s, err
-	}
-	for _, path := range files {
-		if info, err := os.Stat(path); err == nil {
-			s.LogBytes += info.Size()
-		}
+		LogBytes: int64(folder.LogSize(dir)),
 	}
 	v, err := openLogView(dir)
 	if err != nil {

@@ -13,11 +13,9 @@ import (
 )
 
 var (
-	errUnblocked    = command.Errorf("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
-	errStreamGone   = command.Errorf("UNBLOCKED", "the stream key no longer exists")
-	errGroupGone    = command.Errorf("NOGROUP", "the consumer group this client was blocked on no longer exists")
-	errTimeoutInt   = command.Errorf("ERR", "timeout is not an integer or out of range")
-	errTimeoutBelow = command.Errorf("ERR", "timeout is negative")
+	errUnblocked  = command.Errorf("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
+	errStreamGone = command.Errorf("UNBLOCKED", "the stream key no longer exists")
+	errGroupGone  = command.Errorf("NOGROUP", "the consumer group this client was blocked on no longer exists")
 )
 
 // blockingForm gives the function that tells whether a call of the command is
@@ -29,12 +27,11 @@ func blockingForm(spec *command.Spec) func(args [][]byte) bool {
 	if popFormOf(spec.Name) != nil {
 		return func([][]byte) bool { return true }
 	}
-	return func(args [][]byte) bool { return blockOption(args) > 0 }
+	return func(args [][]byte) bool {
+		_, waits := redis.StreamWait(args)
+		return waits
+	}
 }
-
-// blockOption gives the place of BLOCK in a call of XREAD or XREADGROUP; 0: there
-// is none.
-func blockOption(args [][]byte) int { return streamOption(args, "BLOCK") }
 
 // streamOption gives the place of a word among the options of XREAD and XREADGROUP,
 // which end at STREAMS; 0: it is not there, or nothing follows it.
@@ -54,27 +51,13 @@ func streamOption(args [][]byte, word string) int {
 	return 0
 }
 
-// withoutBlock takes BLOCK and its value out of the arguments: the Store does
-// not wait. A limit of 0 is none.
-func withoutBlock(args [][]byte) (rest [][]byte, limit time.Duration, err error) {
-	at := blockOption(args)
-	if at == 0 {
-		return args, 0, nil
-	}
-	ms, perr := strconv.ParseInt(string(args[at+1]), 10, 64)
-	switch {
-	case perr != nil || ms > int64(maxBlock/time.Millisecond):
-		return nil, 0, errTimeoutInt
-	case ms < 0:
-		return nil, 0, errTimeoutBelow
-	}
-	rest = make([][]byte, 0, len(args)-2)
-	rest = append(append(rest, args[:at]...), args[at+2:]...)
-	return rest, time.Duration(ms) * time.Millisecond, nil
-}
-
 // maxBlock keeps the arithmetic on waiting times far from overflow.
 const maxBlock = 100 * 365 * 24 * time.Hour
+
+// waitOf gives a time that a client has named in ms.
+func waitOf(ms int64) time.Duration {
+	return time.Duration(min(ms, int64(maxBlock/time.Millisecond))) * time.Millisecond
+}
 
 // runBlocking carries out a command that waits for entries or elements. The
 // wait is local to this node: each applied change wakes those who wait for its
@@ -96,17 +79,14 @@ func (s *session) block(e *entry, args [][]byte) command.Reply {
 	if e.pop != nil {
 		return s.blockPop(e, args)
 	}
-	args, limit, err := withoutBlock(args)
-	if err != nil {
-		return command.Fail(err)
-	}
+	ms, _ := redis.StreamWait(args)
 	keys := e.keys(args)
 	if !s.mayKeep(&s.names.keys, namesBytes(keys)) {
 		return noReply
 	}
 	w := s.waitForEntries(keys, args)
 	defer s.endWait(w)
-	return s.await(blockedCall{e: e, w: w, limit: limit, try: func(first bool) command.Reply {
+	return s.await(blockedCall{e: e, w: w, limit: waitOf(ms), try: func(first bool) command.Reply {
 		if !first {
 			return s.afterLoss(e, args, s.attempt(e, args))
 		}

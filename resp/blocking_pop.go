@@ -58,7 +58,7 @@ func (f *popForm) limit(args [][]byte) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	return time.Duration(min(ms, int64(maxBlock/time.Millisecond))) * time.Millisecond, nil
+	return waitOf(ms), nil
 }
 
 // keys gives those that the call waits for.

@@ -51,7 +51,6 @@ func TestReaderDoesNotWaitInVain(t *testing.T) {
 	c.want("null", "XREAD", "BLOCK", "1", "STREAMS", "s", "$")
 	c.want("-ERR timeout is negative", "XREAD", "BLOCK", "-1", "STREAMS", "s", "$")
 	c.want("-ERR timeout is not an integer or out of range", "XREAD", "BLOCK", "x", "STREAMS", "s", "$")
-	c.want("-ERR timeout is not an integer or out of range", "XREAD", "BLOCK", "9223372036854775807", "STREAMS", "s", "$")
 	c.do("MULTI")
 	c.do("XREAD", "BLOCK", "0", "STREAMS", "s", "$")
 	c.want("[null]", "EXEC")

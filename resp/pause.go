@@ -129,9 +129,9 @@ func clientPause(s *session, args [][]byte) (command.Reply, error) {
 	ms, err := strconv.ParseInt(string(args[2]), 10, 64)
 	switch {
 	case err != nil || ms > math.MaxInt64/int64(time.Millisecond)/2:
-		return command.Reply{}, errTimeoutInt
+		return command.Reply{}, command.Errorf("ERR", "timeout is not an integer or out of range")
 	case ms < 0:
-		return command.Reply{}, errTimeoutBelow
+		return command.Reply{}, command.Errorf("ERR", "timeout is negative")
 	}
 	all := true
 	if len(args) == 4 {
@@ -143,7 +143,7 @@ func clientPause(s *session, args [][]byte) (command.Reply, error) {
 			return command.Reply{}, command.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
 		}
 	}
-	s.server.paused.start(min(time.Duration(ms)*time.Millisecond, maxBlock), all)
+	s.server.paused.start(waitOf(ms), all)
 	return command.OK, nil
 }
 

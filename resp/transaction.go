@@ -236,14 +236,9 @@ func (s *session) endTx() (*transaction, error) {
 	s.track(tx.queue)
 	tx.onlyReads = true
 	for i := range tx.queue {
-		it := &tx.queue[i]
-		if it.entry.local != nil {
-			continue
+		if it := &tx.queue[i]; it.entry.local == nil && it.writes() {
+			tx.onlyReads = false
 		}
-		if rest, _, err := withoutBlock(it.args); err == nil && it.entry.pop == nil && it.entry.blocks(it.args) {
-			it.args = rest // nothing waits inside a transaction
-		}
-		tx.onlyReads = tx.onlyReads && !it.writes()
 	}
 	return &tx, nil
 }

@@ -150,7 +150,7 @@ func parseAddition(args [][]byte) (a addition, err error) {
 		}
 		a.noStream = true
 	}
-	if i < len(args)-1 {
+	if i < len(args) {
 		switch id := string(args[i]); {
 		case id == "*":
 			a.auto = true

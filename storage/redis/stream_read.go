@@ -12,6 +12,8 @@ type reading struct {
 	group, consumer []byte // nil: XREAD
 	count           int64  // 0: all
 	noAck           bool
+	waits           bool
+	wait            int64 // ms; 0: for ever
 	keys, ids       [][]byte
 	room            serving
 }
@@ -37,8 +39,15 @@ func (s *serving) take(fields [][]byte) (more bool) {
 	return *s > 0
 }
 
-// parseTimeout reads the value of BLOCK, which is checked here and waited for
-// where the connection is.
+// StreamWait says whether a call of XREAD or XREADGROUP is to wait, and for how many ms; 0 is for
+// ever. That is done where the connection is: the commands themselves pass BLOCK over.
+// A call whose options are wrong does not wait, and is told why when it runs.
+func StreamWait(args [][]byte) (ms int64, waits bool) {
+	r, err := parseReading(args, is(args[0], "XREADGROUP"))
+	return r.wait, r.waits && err == nil
+}
+
+// parseTimeout reads the value of BLOCK.
 func parseTimeout(arg []byte) (int64, error) {
 	ms, ok := parseInt(arg)
 	if !ok {
@@ -57,9 +66,10 @@ func parseReading(args [][]byte, grouped bool) (r reading, err error) {
 		switch a := args[i]; {
 		case is(a, "BLOCK") && more > 0:
 			i++
-			if _, err := parseTimeout(args[i]); err != nil {
+			if r.wait, err = parseTimeout(args[i]); err != nil {
 				return r, err
 			}
+			r.waits = true
 		case is(a, "COUNT") && more > 0:
 			i++
 			if r.count, err = intArg(args[i]); err != nil {

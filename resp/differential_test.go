@@ -33,20 +33,21 @@ func differential(t *testing.T, real *redistest.Conn) {
 		}
 		mine.Do("FLUSHALL")
 		real.Do("FLUSHALL")
+		some := m.Some(play)
 		for left := min(total, 1000); left > 0; {
 			n := 1 + m.R.IntN(40)
 			switch m.R.IntN(8) {
 			case 0, 1, 2:
-				d.Transaction(m, play, min(n, 12), others)
+				d.Transaction(m, some, min(n, 12), others)
 			case 3:
 				n = 1
-				d.Run(m.Command(m.Pick(play...)))
+				d.Run(m.Garbled(some))
 			case 4:
 				if n = 1; m.R.IntN(5) == 0 {
 					d.Expire(m)
 				}
 			default:
-				d.Pipeline(m, play, n)
+				d.Pipeline(m, some, n)
 			}
 			left -= n
 			total -= n

@@ -42,8 +42,9 @@ func differential(t *testing.T, server *redistest.Conn) {
 		d := &redistest.Duel{T: t, Ours: &side{o, 2 + round%2}, Theirs: server, Proto: 2 + round%2, Verify: o.state.Verify}
 		server.Do("HELLO", strconv.Itoa(d.Proto))
 		server.Do("FLUSHALL")
+		some := m.Some(play)
 		for range min(total, 1000) {
-			d.Run(m.Command(m.Pick(play...)))
+			d.Run(m.Garbled(some))
 			if m.R.IntN(1000) == 0 {
 				d.Expire(m)
 			}

@@ -66,8 +66,9 @@ func differentialOfEvents(t *testing.T, server *redistest.Conn) {
 		d := &redistest.Duel{T: t, Ours: &side{o.ours, 2}, Theirs: server, Proto: 2}
 		server.Do("FLUSHALL")
 		server.Select("0")
+		some := m.Some(play)
 		for range min(total, 1000) {
-			args, before := m.Command(m.Pick(play...)), o.state.Hash
+			args, before := m.Garbled(some), o.state.Hash
 			d.Run(args)
 			var theirs []string
 			for _, r := range listener.Heard() {

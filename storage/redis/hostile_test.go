@@ -56,12 +56,11 @@ func (h hostile) do(args ...string) command.Reply {
 }
 
 // play sends n commands while time passes.
-func (h hostile) play(n int) {
+func (h hostile) play(templates []string, n int) {
 	for range n {
 		h.state.Now += int64(h.R.IntN(3))
-		template := h.Pick(redistest.Templates...)
-		switch args := h.Command(template); {
-		case strings.HasPrefix(template, "FLUSH"): // or there would never be much
+		switch args := h.Garbled(templates); {
+		case strings.HasPrefix(strings.ToUpper(args[0]), "FLUSH"): // or there would never be much
 		case h.R.IntN(8) == 0:
 			h.tamper(h.Pick("stream0", "stream1", "pf0", "hash0", "zset0", "list0", "set0"))
 		case h.R.IntN(2) == 0:
@@ -107,8 +106,9 @@ func TestAHostileClientBreaksNothing(t *testing.T) {
 	for ; total > 0; seed++ {
 		h := newHostile(t, seed)
 		h.told = told
+		some := h.Some(redistest.Templates)
 		for range 20 {
-			h.play(100)
+			h.play(some, 100)
 			h.check()
 			total -= 100
 		}
@@ -123,7 +123,7 @@ func FuzzCommands(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, text string) {
 		h := newHostile(t, seed)
-		h.play(long.Rounds(100))
+		h.play(redistest.Templates, long.Rounds(100))
 		h.do(strings.Split(text, "\n")...)
 		h.check()
 	})

@@ -102,7 +102,7 @@ func TestAColdTableChangesNoEffect(t *testing.T) {
 		h := newHostile(t, seed)
 		cold := h.state.Rows.OnDisk(1)
 		for i := range 2000 {
-			h.play(1)
+			h.play(redistest.Templates, 1)
 			args := h.Command(h.Pick(redistest.Templates...))
 			if i%2 == 0 {
 				args = h.AtEdges(args)

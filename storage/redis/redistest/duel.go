@@ -61,7 +61,7 @@ func (d *Duel) Run(args []string) {
 		d.random(args)
 	case "SCAN", "SSCAN", "HSCAN", "ZSCAN":
 		d.scan(args)
-	case "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP":
+	case "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP", "XREAD", "XREADGROUP":
 		d.compare(args, d.Ours.Unwaiting(args...), d.Theirs.Unwaiting(args...))
 	case "XADD":
 		d.add(args)
@@ -101,12 +101,17 @@ func (d *Duel) history(args []string) []string {
 	return out
 }
 
+// has says whether a word is among the arguments, in any case.
+func has(args []string, word string) bool {
+	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, word) })
+}
+
 // rangesByName says whether a command reads a sorted set by the names of its
 // members, and which. The name of the command is first, the set second, but
 // for ZRANGESTORE's.
 func rangesByName(args []string) (key string, ok bool) {
 	name := strings.ToUpper(args[0])
-	if !strings.Contains(name, "LEX") && !slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "BYLEX") }) {
+	if !strings.Contains(name, "LEX") && !has(args, "BYLEX") {
 		return "", false
 	}
 	source := 1
@@ -172,6 +177,9 @@ func (d *Duel) scan(args []string) {
 	if len(args) < 2 {
 		d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
 		return
+	}
+	if slices.Contains(args[:len(args)-1], "") {
+		return // 7.0 takes that for a cursor
 	}
 	all := func(do func(args ...string) command.Reply) command.Reply {
 		out := command.Array()
@@ -243,14 +251,11 @@ func (d *Duel) selectDB(db string) {
 // search compares what a search of places answers, whose order is defined only
 // if one is asked for.
 func (d *Duel) search(args []string) {
-	has := func(word string) bool {
-		return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, word) })
-	}
 	mine, other := d.Ours.Do(args...), d.Theirs.Do(args...)
 	switch {
-	case has("ANY") && mine.Kind == command.KindArray && other.Kind == command.KindArray:
+	case has(args, "ANY") && mine.Kind == command.KindArray && other.Kind == command.KindArray:
 		mine, other = command.Int(int64(len(mine.Elems))), command.Int(int64(len(other.Elems)))
-	case !has("COUNT") && !has("ASC") && !has("DESC"):
+	case !has(args, "COUNT") && !has(args, "ASC") && !has(args, "DESC"):
 		byShow := func(r command.Reply) command.Reply {
 			slices.SortFunc(r.Elems, func(a, b command.Reply) int { return strings.Compare(Show(a), Show(b)) })
 			return r
@@ -280,12 +285,9 @@ func (d *Duel) exchange(args []string) {
 
 // sort compares what SORT answers, as far as its order is defined.
 func (d *Duel) sort(args []string) {
-	has := func(word string) bool {
-		return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, word) })
-	}
 	set := len(args) > 1 && d.Ours.Do("TYPE", args[1]).Text() == "set"
-	if (has("ALPHA") && has("BY")) || (has("ALPHA") && !has("STORE")) || (has("BY") && set && !has("STORE")) {
-		if has("LIMIT") || has("STORE") {
+	if (has(args, "ALPHA") && has(args, "BY")) || (has(args, "ALPHA") && !has(args, "STORE")) || (has(args, "BY") && set && !has(args, "STORE")) {
+		if has(args, "LIMIT") || has(args, "STORE") {
 			return // equal texts, text after zero bytes and sets are in any order
 		}
 		mine, other := d.Ours.Do(args...), d.Theirs.Do(args...)

@@ -11,7 +11,7 @@ import (
 // argument), [ ] may be left out, { } stands one to four times, a|b is one of
 // them. A command that stands more often is run more often.
 var Templates = []string{
-	"SET $K $V [ NX|XX ] [ GET ] [ KEEPTTL ]", "SET $A $V [ EXAT $T ] [ NX|XX ]", "SET $K $V PXAT $P", "SET $K $I",
+	"SET $K $V [ NX|XX ] [ GET ] [ KEEPTTL ]", "SET $A $V [ EXAT $T ] [ NX|XX ]", "SET $K $V PXAT $P", "SET $K $I", "SET $K $s EX|PX $R00000",
 	"GET $K", "GET $A", "GETSET $K $V", "GETDEL $K", "GETEX $K [ PERSIST ]", "GETEX $K EXAT $T", "GETEX $K PXAT $P", "SETNX $K $V",
 	"SETEX $K $R000 $V", "PSETEX $K $R00000 $V", "MGET { $A }", "MSET { $K $V }", "MSETNX { $K $V }",
 	"INCR $K", "DECR $K", "INCRBY $K $I", "DECRBY $K $I", "INCRBYFLOAT $K $F", "INCRBYFLOAT $K $D", "APPEND $K $V", "STRLEN $K",
@@ -19,21 +19,21 @@ var Templates = []string{
 
 	"DEL { $A }", "DEL $A", "UNLINK { $A }", "EXISTS { $A }", "TOUCH { $A }", "TYPE $A", "TTL $A", "PTTL $A", "EXPIRETIME $A", "PEXPIRETIME $A",
 	"EXPIRE $A $R000 [ NX|XX ]", "PEXPIRE $A $R00000", "EXPIREAT $A $T [ NX|XX|GT|LT ]", "PEXPIREAT $A $P [ NX|XX|GT|LT ] [ NX|XX|GT|LT ]",
-	"PERSIST $A", "RENAME $A $A", "RENAMENX $A $A", "COPY $A $A [ REPLACE ]", "COPY $A $A DB 3 REPLACE", "RANDOMKEY", "KEYS $G", "SCAN $G", "DBSIZE",
+	"PERSIST $A", "RENAME $A $A", "RENAMENX $A $A", "COPY $A $A [ REPLACE ]", "COPY $A $A DB 3 REPLACE", "RANDOMKEY", "KEYS $G", "KEYS $k", "SCAN $G", "DBSIZE",
 	"OBJECT FREQ $A", "OBJECT NOSUCH $A",
 
-	"HSET $H { $M $V }", "HSET $H { $M $I }", "HSET $H { $m $V }", "HMSET $H { $M $V }", "HSETNX $H $M $V", "HGET $H $M", "HMGET $H { $M }",
+	"HSET $H { $M $V }", "HSET $H { $M $I }", "HSET $H { $s $s }", "HSET $H { $m $V }", "HMSET $H { $M $V }", "HSETNX $H $M $V", "HGET $H $M", "HMGET $H { $M }",
 	"HGETALL $H", "HKEYS $H", "HVALS $H", "HDEL $H { $M }", "HDEL $H { $m }", "HEXISTS $H $M", "HLEN $H", "HSTRLEN $H $M", "HINCRBY $H $M $I",
 	"HEXPIRE $H $R000 [ NX|XX|GT|LT ] FIELDS 1 $M", "HEXPIRE $H $R000 FIELDS 2 $M $m", "HPEXPIRE $H $R00000 [ NX|XX ] FIELDS 3 $M $m $M", "HEXPIREAT $H $T [ NX|XX|GT|LT ] FIELDS 2 $M $M", "HPEXPIREAT $H $P [ NX|XX|GT|LT ] FIELDS 2 $M $m",
 	"HPEXPIREAT $H $P FIELDS 1 $M", "HPEXPIREAT $H $P FIELDS 4 $m $m $m $m", "HTTL $H FIELDS 2 $M $m", "HPTTL $H FIELDS 2 $M $M", "HEXPIRETIME $H FIELDS 2 $M $m", "HPEXPIRETIME $H FIELDS 3 $M $m $m", "HPERSIST $H FIELDS 2 $M $m", "HEXPIRE $H -1|0|9223372036854775807 FIELDS 1 $M",
 	"HGETEX $H FIELDS 2 $M $M", "HGETEX $H EX|PX|EXAT|PXAT $T FIELDS 2 $M $m", "HGETEX $H PXAT $P FIELDS 2 $M $m", "HGETEX $H PERSIST FIELDS 2 $M $m", "HSETEX $H [ FNX|FXX ] PXAT $P FIELDS 2 $M $V $m $V", "HSETEX $H [ FNX|FXX ] [ EX $R000 ] FIELDS 1 $M $V", "HSETEX $H KEEPTTL FIELDS 1 $M $V", "HGETDEL $H FIELDS 2 $M $m",
 	"HINCRBYFLOAT $H $M $F", "HINCRBYFLOAT $H $M $D", "HRANDFIELD $H [ $j [ WITHVALUES ] ]", "HSCAN $H $G",
 
-	"SADD $S { $M }", "SADD $S { $m }", "SADD $S { $m } $m $m $m", "SREM $S { $M }", "SREM $S { $m }", "SMEMBERS $S", "SCARD $S", "SISMEMBER $S $M",
+	"SADD $S { $M }", "SADD $S { $s }", "SADD $S { $m }", "SADD $S { $m } $m $m $m", "SREM $S { $M }", "SREM $S { $m }", "SMEMBERS $S", "SCARD $S", "SISMEMBER $S $M",
 	"SMISMEMBER $S { $M }", "SMOVE $S $S $M", "SPOP $S [ $j ]", "SRANDMEMBER $S [ $J ]", "SINTER { $S }", "SUNION { $S }", "SDIFF { $S }",
-	"SINTERSTORE $S { $S }", "SUNIONSTORE $S { $S }", "SDIFFSTORE $S { $S }", "SINTERCARD 2 $S $S [ LIMIT $j ]", "SINTERCARD 1 $S", "SSCAN $S $G",
+	"SINTERSTORE $S { $S }", "SUNIONSTORE $S { $S }", "SDIFFSTORE $S { $S }", "SINTERCARD 2 $S $S [ LIMIT $j ]", "SINTERCARD 1 $S", "SSCAN $S $G", "SSCAN $S $k",
 
-	"ZADD $Z { $D $M }", "ZADD $Z { $D $m }", "ZADD $Z { $i $m }", "ZADD $Z [ NX|XX ] [ GT|LT ] [ CH ] { $D $M }", "ZADD $Z [ NX|XX ] [ GT|LT ] INCR $D $M",
+	"ZADD $Z { $D $M }", "ZADD $Z { $D $m }", "ZADD $Z { $i $m }", "ZADD $Z { $s $s }", "ZADD $Z [ NX|XX ] [ GT|LT ] [ CH ] { $D $M }", "ZADD $Z [ NX|XX ] [ GT|LT ] INCR $D $M",
 	"ZINCRBY $Z $D $M", "ZREM $Z { $M }", "ZREM $Z { $m }", "ZCARD $Z", "ZSCORE $Z $M", "ZMSCORE $Z { $M }", "ZRANK $Z $M", "ZREVRANK $Z $M",
 	"ZCOUNT $Z $B $B", "ZRANGE $Z $J $J [ REV ] [ LIMIT $J -1 ] [ WITHSCORES ]", "ZRANGE $Z $B $B BYSCORE [ REV ] [ LIMIT $J $J ] [ WITHSCORES ]",
 	"ZRANGE $L $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGE $Z $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGESTORE $Z $Z $X $X BYLEX [ REV ]", "ZLEXCOUNT $Z $X $X", "ZREMRANGEBYLEX $Z $X $X", "ZREVRANGE $Z $J $J [ WITHSCORES ]", "ZRANGEBYSCORE $Z $B $B [ WITHSCORES ] [ LIMIT $J $J ]",
@@ -59,29 +59,29 @@ var Templates = []string{
 	"SORT_RO $C [ ALPHA ] [ DESC ] GET string* GET #", "SORT numbers BY string* [ ALPHA ] [ LIMIT $J $J ] GET # [ GET $A ]", "SORT numbers BY hash*->m1 GET hash*->m1 GET # [ STORE $A ]",
 	"SORT $C BY nosort [ DESC ] [ LIMIT $J $J ] [ STORE $l ]", "SORT $C ALPHA [ DESC ] [ LIMIT $J $J ] STORE $l", "SORT $A ALPHA STORE $A",
 
-	"PFADD $h { $M }", "PFADD $h { $V } { $m }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $A", "PFADD $A $M", "PFCOUNT $h", "PFCOUNT { $h }", "PFMERGE $h { $h }", "PFMERGE $A $h", "GET $h",
+	"PFADD $h { $M }", "PFADD $h { $V } { $m }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $h", "PFADD $h { $s } { $s } { $s } { $s } { $s } { $s }", "PFADD $A", "PFADD $A $M", "PFCOUNT $h", "PFCOUNT { $h }", "PFMERGE $h { $h }", "PFMERGE $A $h", "GET $h",
 
 	"GEOADD $p { $x $y $M }", "GEOADD $p { $x $y $m }", "GEOADD $p { $x $y $m } $x $y $m $x $y $m", "GEOADD $p [ NX|XX ] [ CH ] { $x $y $M }", "GEOPOS $p { $M }", "GEOPOS $p { $m }", "GEODIST $p $m $m [ $u ]", "GEODIST $p $M $M $u", "GEOHASH $p { $M }",
 	"GEOSEARCH $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ] [ WITHCOORD ] [ WITHDIST ] [ WITHHASH ]", "GEOSEARCH $p FROMMEMBER $M BYBOX $a $a $u [ ASC|DESC ] [ COUNT $j ] [ WITHCOORD ] [ WITHDIST ]",
-	"GEOSEARCH $p FROMLONLAT $x $y BYBOX $a $a $u [ WITHDIST ]", "GEOSEARCHSTORE $p $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ]", "GEORADIUS $p $x $y $a $u [ WITHDIST ] [ COUNT $j ] [ ASC|DESC ]",
+	"GEOSEARCH $p FROMLONLAT $x $y BYBOX $a $a $u [ WITHDIST ]", "GEOSEARCH $p FROMMEMBER $M BYRADIUS $a $u COUNT $j ANY [ ASC ]", "GEOSEARCHSTORE $p $p FROMMEMBER $M BYBOX $a $a $u [ WITHCOORD|WITHDIST|WITHHASH ]", "GEOSEARCHSTORE $p $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ]", "GEORADIUS $p $x $y $a $u [ WITHDIST ] [ COUNT $j ] [ ASC|DESC ]",
 	"GEORADIUS $p $x $y $a $u STORE $Z", "GEORADIUS_RO $p $x $y $a $u [ WITHHASH ]", "GEORADIUSBYMEMBER $p $M $a $u [ WITHDIST ] [ DESC ]", "GEORADIUSBYMEMBER_RO $p $m $a $u [ COUNT $j ANY ]", "GEORADIUSBYMEMBER $p $M $a $u STORE $p",
 
 	"DUMP $A $A", "DUMP $K $K", "DUMP $A",
 
-	"LPUSH $l { $V }", "RPUSH $l { $M }", "RPUSH $l { $M } $m $m $m $m", "LPUSH $l { $M } $m $m $m", "LPUSHX $l { $V }", "RPUSHX $l { $M }", "LPOP $l [ $j ]", "RPOP $l [ $j ]", "LLEN $l",
+	"LPUSH $l { $V }", "RPUSH $l { $s }", "RPUSH $l { $M }", "RPUSH $l { $M } $m $m $m $m", "LPUSH $l { $M } $m $m $m", "LPUSHX $l { $V }", "RPUSHX $l { $M }", "LPOP $l [ $j ]", "RPOP $l [ $j ]", "LLEN $l",
 	"LRANGE $l $J $J", "LRANGE $l 0 -1", "LINDEX $l $J", "LSET $l $J $V", "LINSERT $l BEFORE|AFTER $M $V", "LREM $l $b $M", "LTRIM $l $b $J", "LTRIM $l 0 $R",
 	"LPOS $l $M [ RANK $b ] [ COUNT $j ] [ MAXLEN $R ]", "LMOVE $l $l LEFT|RIGHT LEFT|RIGHT", "RPOPLPUSH $l $l", "LMPOP 2 $l $l LEFT|RIGHT [ COUNT $j ]",
 	"BLPOP $l $l $t", "BRPOP $l $t", "BLMOVE $l $l LEFT|RIGHT LEFT|RIGHT $t", "BRPOPLPUSH $l $l $t", "BLMPOP $t 2 $l $l LEFT|RIGHT [ COUNT $j ]",
 	"BZPOPMIN $Z $L $t", "BZPOPMAX $Z $t", "BZMPOP $t 2 $Z $Z MIN|MAX [ COUNT $j ]",
 
 	"XADD $Q [ NOMKSTREAM ] $E { $M $V }", "XADD $Q $* { $M $V }", "XADD $Q [ MAXLEN [ = ] $j ] $E { $M $V }", "XADD $Q MINID $E $E $M $V", "XADD $Q $E { $M $V }", "XADD $Q $U { $M $V }", "XADD $Q $U { $M $V }", "XADD $Q $U { $M $V }",
-	"XLEN $Q", "XRANGE $Q $N $N [ COUNT $j ]", "XREVRANGE $Q $N $N [ COUNT $j ]", "XDEL $Q { $E }", "XTRIM $Q MAXLEN [ = ] $R", "XTRIM $Q MINID [ = ] $E",
-	"XSETID $Q $E [ ENTRIESADDED $R ] [ MAXDELETEDID $E ]", "XREAD [ COUNT $j ] STREAMS $Q $E", "XREAD [ COUNT $j ] STREAMS $Q $Q $E $E", "XREAD STREAMS $Q $",
+	"XLEN $Q", "XRANGE $Q $N $N [ COUNT $j ]", "XREVRANGE $Q $N $N [ COUNT $j ]", "XDEL $Q { $E }", "XTRIM $Q MAXLEN [ = ] $R", "XTRIM $Q MINID [ = ] $E", "XTRIM $Q [ MAXLEN $R ] [ MINID $E ] [ LIMIT $b ]",
+	"XSETID $Q $E [ ENTRIESADDED $R ] [ MAXDELETEDID $E ]", "XREAD [ COUNT $j ] STREAMS $Q $E", "XREAD [ COUNT $j ] STREAMS $Q $Q $E $E", "XREAD STREAMS $Q $", "XREAD BLOCK $b STREAMS $Q $E",
 	"XREADGROUP GROUP $g $c [ COUNT $j ] [ NOACK ] STREAMS $Q >", "XREADGROUP GROUP $g $c COUNT 3 STREAMS $Q >", "XREADGROUP GROUP $g $c [ COUNT $j ] STREAMS $Q $E",
-	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E",
+	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E", "XREADGROUP GROUP $g $c BLOCK $b STREAMS $Q >|0", "XADD $Q $U { $s $s }",
 	"XGROUP CREATE $Q $g $E|$ [ MKSTREAM ] [ ENTRIESREAD $R ]", "XGROUP CREATE $Q $g 0 MKSTREAM", "XGROUP SETID $Q $g $E|$ [ ENTRIESREAD $R ]", "XGROUP DESTROY $Q $g", "XGROUP CREATECONSUMER $Q $g $c",
 	"XGROUP DELCONSUMER $Q $g $c", "XGROUP NOSUCH $Q", "XACK $Q $g { $E }", "XPENDING $Q $g", "XPENDING $Q $g [ IDLE $w ] $N $N $j [ $c ]",
-	"XCLAIM $Q $g $c $w { $E } [ IDLE $w ] [ RETRYCOUNT $j ] [ FORCE ] [ JUSTID ]", "XCLAIM $Q $g $c $w { $E } [ TIME $P ] [ LASTID $E ]",
+	"XCLAIM $Q $g $c $w { $E } [ IDLE $w ] [ RETRYCOUNT $j ] [ FORCE ] [ JUSTID ]", "XCLAIM $Q $g $c $w { $E } [ TIME $P ] [ LASTID $E ]", "XCLAIM $Q $g $c 0 { $E } { $E } IDLE 7200000 FORCE",
 	"XAUTOCLAIM $Q $g $c $w $E|- [ COUNT $R ] [ JUSTID ]", "XINFO STREAM $Q", "XINFO STREAM $Q FULL [ COUNT $j ]", "XINFO GROUPS $Q", "XINFO CONSUMERS $Q $g",
 }
 
@@ -176,6 +176,14 @@ func (m *Maker) argument(kind string) string {
 		return pool("value ", 1000)
 	case "I":
 		return m.Pick("0", "1", "-1", "10", "-7", "100", strconv.Itoa(n(1000)), "9223372036854775807", "-9223372036854775808")
+	case "s": // of each width that Redis packs numbers in
+		return strconv.FormatInt(int64(m.R.Uint64())>>(64-[]int{7, 13, 14, 16, 17, 24, 25, 32, 33, 64}[n(10)]), 10)
+	case "k":
+		pattern := m.Pick("m", "*?", "*?", "s", "[") // not stars alone: two do not match the empty name in Redis
+		for range n(5) {
+			pattern += m.Pick("*", "?", "[", "[^", "]", "-", `\`, "1", "3", "m", "t", "[3-1]", "[t-a]")
+		}
+		return pattern
 	case "i":
 		return strconv.Itoa(n(300))
 	case "J":

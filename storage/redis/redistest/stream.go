@@ -27,6 +27,8 @@ func plain(args []string, waits bool) bool {
 		return waits
 	case "SELECT":
 		return len(args) == 2 && (args[1] == "0" || args[1] == "3")
+	case "XREAD", "XREADGROUP":
+		return waits || !has(args, "BLOCK")
 	case "XADD":
 		return !slices.Contains(args, "*")
 	}
@@ -44,7 +46,7 @@ func (d *Duel) Pipeline(m *Maker, templates []string, n int) {
 	}
 	addSome := func(n int) {
 		for n > 0 {
-			if args := m.Command(m.Pick(templates...)); plain(args, false) && d.known(args) {
+			if args := m.Garbled(templates); plain(args, false) && d.known(args) {
 				add(args...)
 				n--
 			}
@@ -114,7 +116,7 @@ func (d *Duel) Transaction(m *Maker, templates []string, n int, other [2]*Conn) 
 	}
 	commands := [][]string{{"MULTI"}}
 	for len(commands) <= n {
-		if args := m.Command(m.Pick(templates...)); plain(args, true) && d.known(args) {
+		if args := m.Garbled(templates); plain(args, true) && d.known(args) {
 			commands = append(commands, args)
 			d.log = append(d.log, fmt.Sprintf("%q, in a transaction", args))
 		}

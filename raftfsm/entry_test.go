@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"reflect"
 	"runtime"
@@ -108,6 +109,32 @@ func TestBadItemsAreRefused(t *testing.T) {
 	if err := CheckItems(nil, 0); err != nil {
 		t.Error(err)
 	}
+}
+
+// An item whose length is right may still end anywhere inside, or go on behind its end.
+func TestAnItemThatIsCutInsideIsRefused(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		it := drawItem(t)
+		body := AppendItem(nil, &it)[itemHeadSize:]
+		for n := range len(body) + 2 {
+			other := append(binary.BigEndian.AppendUint32(nil, uint32(n)), append(body, 0)[:n]...)
+			if err := CheckItems(other, 1); errors.Is(err, ErrDamaged) == (n == len(body)) {
+				t.Fatalf("%d bytes of %d: %v", n, len(body), err)
+			}
+		}
+	})
+}
+
+// The state machine decodes one item over the other.
+func TestAnItemKeepsNothingOfTheOneBefore(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before, it := drawItem(t), drawItem(t)
+		want := AppendItem(nil, &it)
+		r := reader{items: 1, rest: want}
+		if _, err := r.next(&before); err != nil || !bytes.Equal(AppendItem(nil, &before), want) {
+			t.Fatalf("%+v is read as %+v, %v", it, before, err)
+		}
+	})
 }
 
 // Any bytes are either an entry, which says the same when encoded again, or an

@@ -140,6 +140,38 @@ func TestLogStoreChecksEntries(t *testing.T) {
 	}
 }
 
+// What raft keeps beside the data is covered too: an entry that has become a no-op would be left out.
+func TestLogStoreChecksWhatRaftSaysOfAnEntry(t *testing.T) {
+	for name, damage := range map[string]func(*raft.Log){
+		"term":  func(l *raft.Log) { l.Term ^= 2 },
+		"type":  func(l *raft.Log) { l.Type = raft.LogNoop },
+		"index": func(l *raft.Log) { l.Index++ },
+		"data":  func(l *raft.Log) { l.Data = append([]byte("x"), l.Data[1:]...) },
+	} {
+		for _, stored := range []*raft.Log{entry(1, request(bob, 1, 1, set("k", 1))), {Index: 1, Type: raft.LogConfiguration, Data: []byte("raft's own")}} {
+			fatal := 0
+			s := NewLogStore(rotten{raft.NewInmemStore(), damage}, func(error) { fatal++ })
+			if err := s.StoreLog(stored); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.GetLog(1, new(raft.Log)); err == nil || fatal != 1 {
+				t.Errorf("a %v with another %s: %v, fatal %d times", stored.Type, name, err, fatal)
+			}
+		}
+	}
+}
+
+// rotten gives other entries than it was given.
+type rotten struct {
+	raft.LogStore
+	damage func(*raft.Log)
+}
+
+func (r rotten) GetLog(index uint64, l *raft.Log) error {
+	defer r.damage(l)
+	return r.LogStore.GetLog(index, l)
+}
+
 // interrupted is a file system on which something happens before the next read.
 type interrupted struct {
 	walfs.FS

@@ -28,6 +28,12 @@ func TestHistoryIsASet(t *testing.T) {
 			if got := h.admit(b, seq, doneBelow); got != want {
 				t.Fatalf("admit(%d, %d, %d) = %v", b, seq, doneBelow, got)
 			}
+			// The row is part of the state hash: one set has one form.
+			for i, next := 0, h.below; i < len(h.spans); i, next = i+1, h.spans[i].last+1 {
+				if h.spans[i].first <= next {
+					t.Fatalf("below %d and %v could be joined", h.below, h.spans)
+				}
+			}
 			if rapid.Bool().Draw(t, "store") {
 				stored := &history{row: h.row}
 				if err := stored.decode(h.encode()); err != nil {

@@ -8,19 +8,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage"
 )
 
-// Copy copies a data folder, files and folders only, to a place where
-// nothing is yet; all of it is on disk afterwards. Backups and earlier copies
-// in it are left out, and so is the copy itself if its place is in the
+// Copy copies a data folder to a place where nothing is yet; all of it is on disk
+// afterwards. Links are followed to what is the member's, and left out otherwise. So are
+// the socket, the ballast, backups and earlier copies, and the copy itself if its place is in the folder.
 // A copy that fails is removed again.
 func Copy(ctx context.Context, from, to string) (err error) {
-	if from, err = filepath.EvalSymlinks(from); err != nil {
-		return err
-	}
 	if err := storage.MakeDir(filepath.Dir(to)); err != nil {
 		return err
 	}
@@ -38,53 +37,70 @@ func Copy(ctx context.Context, from, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	each := func(fn func(path string, info fs.FileInfo) error) error {
-		return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-			if err = errors.Join(err, context.Cause(ctx)); err != nil {
-				return err
-			}
-			info, err := d.Info()
-			if err != nil {
-				return err
-			}
-			if info.IsDir() && (path == Backups(from) || os.SameFile(info, made)) {
-				return fs.SkipDir
-			}
-			if !info.IsDir() && !info.Mode().IsRegular() || info.Name() == BallastFile { // the socket, the ballast
-				return nil
-			}
-			return fn(path, info)
-		})
-	}
-	size := uint64(0)
-	err = each(func(_ string, info fs.FileInfo) error {
-		if !info.IsDir() {
-			size += uint64(storage.TakenBy(info))
-		}
-		return nil
-	})
+	entries, err := toCopy(from, ".", made)
 	if err != nil {
 		return err
+	}
+	size := uint64(0)
+	for _, e := range entries {
+		if !e.IsDir() {
+			size += uint64(storage.TakenBy(e.FileInfo))
+		}
 	}
 	if free := DiskOf(to).Free; free > 0 && size > free {
 		return fault.New(fault.NoSpace, fmt.Sprintf("a copy of the data folder is made first, which takes %s, and the disk of %s has %s left: give another place for it, with --save", SizeText(size), to, SizeText(free)))
 	}
-	return each(func(path string, info fs.FileInfo) error {
-		rel, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		target := filepath.Join(to, rel)
-		if info.IsDir() {
+	for _, e := range entries {
+		target := filepath.Join(to, e.path)
+		if e.IsDir() {
 			err = os.MkdirAll(target, 0o700)
 		} else {
-			err = CopyFile(ctx, path, target)
+			err = CopyFile(ctx, filepath.Join(from, e.path), target)
 		}
 		if err != nil {
 			return err
 		}
-		return storage.SyncDir(filepath.Dir(target))
-	})
+		if err := storage.SyncDir(filepath.Dir(target)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// entry is a file or folder, with its path in a data folder.
+type entry struct {
+	path string
+	fs.FileInfo
+}
+
+// toCopy lists what is at a path in a data folder, and below it, without the folder that it is copied to.
+func toCopy(dir, path string, to fs.FileInfo) ([]entry, error) {
+	stat := os.Lstat
+	if top, _, _ := strings.Cut(path, string(filepath.Separator)); path == "." || slices.Contains(memberFiles(), top) {
+		stat = os.Stat // what is the member's may be on another disk
+	}
+	info, err := stat(filepath.Join(dir, path))
+	switch {
+	case err != nil:
+		return nil, err
+	case info.Mode().IsRegular() && path != BallastFile:
+		return []entry{{path, info}}, nil
+	case !info.IsDir() || path == backupsFolder || os.SameFile(info, to):
+		return nil, nil
+	}
+	names, err := os.ReadDir(filepath.Join(dir, path))
+	if err != nil {
+		return nil, err
+	}
+	all := []entry{{path, info}}
+	for _, name := range names {
+		below, err := toCopy(dir, filepath.Join(path, name.Name()), to)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, below...)
+	}
+	return all, nil
 }
 
 // copyStep is what is copied at a time, between looks at the context.

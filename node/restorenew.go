@@ -1,16 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
 
-	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/staging"
 )
@@ -27,7 +23,7 @@ func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, e
 	if err := opts.check(); err != nil {
 		return Formed{}, restored, err
 	}
-	if err := checkTarget(opts.Dir); err != nil {
+	if err := cmp.Or(folder.CheckOwn(opts.Dir), folder.CheckVacant(opts.Dir)); err != nil { // before the backup is read
 		return Formed{}, restored, err
 	}
 	first, err := open()
@@ -55,31 +51,6 @@ func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, e
 	}
 	formed.SetupToken = ""
 	return formed, restored, nil
-}
-
-// checkTarget refuses a folder that something is in, beside what an
-// interrupted attempt has left, and the addresses and the settings that serve is
-// to use.
-func checkTarget(dir string) error {
-	if err := folder.CheckVacant(dir); err != nil {
-		return err
-	}
-	if _, err := folder.ReadIdentity(dir); err == nil {
-		return nil
-	}
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("looking into the data folder: %w", err)
-	}
-	for _, e := range entries {
-		if name := e.Name(); !slices.Contains([]string{folder.LockFile, folder.AddressFile, "parlor.yaml", filepath.Base(folder.Backups(dir))}, name) {
-			return fault.New(fault.Exists, fmt.Sprintf("%s is not empty, there is %s: give an empty folder", dir, name))
-		}
-	}
-	return nil
 }
 
 // takeBack removes what a failed attempt has made, but for the word that there was one.

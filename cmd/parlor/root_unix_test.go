@@ -69,6 +69,14 @@ func TestRootBesideTheService(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// Where the folder is the top of a disk, what is root's there is in the way of no remedy.
+	if err := os.Mkdir(filepath.Join(service.dataDir, "lost+found"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	g.mustParlor(t, service, "recover", "--yes-i-accept-data-loss")
+	g.mustParlor(t, service, "reset", "--yes")
+	g.mustParlor(t, service, "restore", saved[0], "--cluster", service.cluster)
+
 	// Settings that the service could not read are found.
 	password, settings := filepath.Join(g.dir, "password"), filepath.Join(service.dataDir, "parlor.yaml")
 	for path, content := range map[string]string{password: "secret", settings: "resp-password-file: " + password} {

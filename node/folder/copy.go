@@ -16,8 +16,8 @@ import (
 )
 
 // Copy copies a data folder to a place where nothing is yet; all of it is on disk
-// afterwards. Links are followed to what is the member's, and left out otherwise. So are
-// the socket, the ballast, backups and earlier copies, and the copy itself if its place is in the folder.
+// afterwards. What is the member's is followed through links. Of the rest it leaves out links, what it may not
+// read (lost+found), the socket, the ballast, backups and earlier copies, and the copy itself if its place is in the folder.
 // A copy that fails is removed again.
 func Copy(ctx context.Context, from, to string) (err error) {
 	if err := storage.MakeDir(filepath.Dir(to)); err != nil {
@@ -75,32 +75,47 @@ type entry struct {
 
 // toCopy lists what is at a path in a data folder, and below it, without the folder that it is copied to.
 func toCopy(dir, path string, to fs.FileInfo) ([]entry, error) {
+	top, _, _ := strings.Cut(path, string(filepath.Separator))
+	needed := path == "." || slices.Contains(memberFiles(), top) && filepath.Base(path) != "lost+found"
 	stat := os.Lstat
-	if top, _, _ := strings.Cut(path, string(filepath.Separator)); path == "." || slices.Contains(memberFiles(), top) {
-		stat = os.Stat // what is the member's may be on another disk
+	if needed {
+		stat = os.Stat // it may be on another disk
 	}
 	info, err := stat(filepath.Join(dir, path))
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case info.Mode().IsRegular() && path != BallastFile:
-		return []entry{{path, info}}, nil
-	case !info.IsDir() || path == backupsFolder || os.SameFile(info, to):
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() || path == BallastFile || path == backupsFolder || os.SameFile(info, to) {
 		return nil, nil
 	}
-	names, err := os.ReadDir(filepath.Join(dir, path))
-	if err != nil {
+	names, err := namesIn(filepath.Join(dir, path), info)
+	if errors.Is(err, fs.ErrPermission) && !needed {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
 	all := []entry{{path, info}}
 	for _, name := range names {
-		below, err := toCopy(dir, filepath.Join(path, name.Name()), to)
+		below, err := toCopy(dir, filepath.Join(path, name), to)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, below...)
 	}
 	return all, nil
+}
+
+// namesIn gives those in a folder, and none in a file. It fails if either may not be read.
+func namesIn(path string, info fs.FileInfo) ([]string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if !info.IsDir() {
+		return nil, nil
+	}
+	return f.Readdirnames(0)
 }
 
 // copyStep is what is copied at a time, between looks at the context.

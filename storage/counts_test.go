@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -333,6 +334,35 @@ func TestWhatIsCountedIsKnownToEveryKindOfReader(t *testing.T) {
 	b.Commit(State{Index: 2, Term: 1})
 	if !walkKnows() {
 		t.Error("a walk does not know what a batch has counted")
+	}
+}
+
+// The first range that a table counts is written to between the Snapshot and its end.
+func TestWhatIsWrittenWhileARangeIsCountedIsTakenIn(t *testing.T) {
+	t.Parallel()
+	db := tempDB(t, Options{})
+	knows := func(r Reader, _ State) error {
+		known, err := sameAsWalked(r, "z", []byte("z5"), 1)
+		if !known {
+			return errors.New("the range is not counted")
+		}
+		return err
+	}
+	var rows []string
+	for i := range 10 * pieceRows {
+		rows = append(rows, fmt.Sprintf("z3%04d", i), "v")
+	}
+	set(db, 1, rows...)
+	_ = db.View(knows) // which has the next Snapshot count it
+	s, err := db.snapshot(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set(db, 2, "z1", "v")
+	err = knows(s, s.State())
+	s.Close()
+	if err = errors.Join(err, db.View(knows)); err != nil {
+		t.Error(err)
 	}
 }
 

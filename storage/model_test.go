@@ -335,6 +335,26 @@ func (m *machine) Compact(t *rapid.T) {
 	}
 }
 
+// CompactAround takes a compaction to its end, with checkpoints and installations between its steps.
+// By chance alone a restart comes first.
+func (m *machine) CompactAround(t *rapid.T) {
+	for m.Compact(t); m.copying != nil; m.Compact(t) {
+		switch rapid.IntRange(0, 7).Draw(t, "meanwhile") {
+		case 1, 2:
+			m.Batch(t)
+			m.Freeze(t)
+			m.WriteCheckpoint(t)
+		case 3:
+			if m.sent != nil {
+				m.Install(t)
+			}
+		}
+	}
+	if got := dbContents(m.t, m.db); !maps.Equal(got, m.rows) {
+		t.Fatalf("after a compaction: rows %v, want %v", got, m.rows)
+	}
+}
+
 // Crash goes on with what a checkpoint, or a start after one, would have left
 // behind had it ended at some point.
 func (m *machine) Crash(t *rapid.T) {
@@ -626,7 +646,7 @@ func TestTableIsASortedMap(tb *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"batch": m.Batch, "batch again": m.Batch, "batch once more": m.Batch,
 			"freeze": m.Freeze, "write": m.WriteCheckpoint, "give up": m.GiveUpCheckpoint,
-			"compact": m.Compact, "compact on": m.Compact, "crash": m.Crash,
+			"compact": m.Compact, "compact around": m.CompactAround, "crash": m.Crash,
 			"restart": m.Restart, "send": m.Send, "install": m.Install, "long read": m.LongRead,
 			"make holes": m.GiveBack, "fail to compact": m.FailToCompact,
 			"": m.Check,

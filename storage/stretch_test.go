@@ -46,6 +46,7 @@ func TestStretchesEndWhereAnotherLayerHasARow(t *testing.T) {
 		write(3, 12)
 
 		all, b := slices.Sorted(maps.Keys(model)), db.Begin()
+		var kept [][]byte
 		for i := range 200 {
 			from, to, most := name(rng.IntN(keys/2)), name(rng.IntN(keys+300)), 1+rng.IntN(keys)
 			want, walk := slices.DeleteFunc(slices.Clone(all), func(key string) bool { return key < from || key >= to }), b.Ascend
@@ -55,7 +56,9 @@ func TestStretchesEndWhereAnotherLayerHasARow(t *testing.T) {
 			}
 			var got []string
 			walk([]byte(from), []byte(to), func(key, value []byte) bool {
-				got = append(got, string(key))
+				if got = append(got, string(key)); i < 10 {
+					kept = append(kept, key)
+				}
 				return string(value) == model[string(key)] && len(got) < most
 			})
 			if want = want[:min(most, len(want))]; !slices.Equal(got, want) {
@@ -67,6 +70,9 @@ func TestStretchesEndWhereAnotherLayerHasARow(t *testing.T) {
 		frozen.Release()
 		if err := db.Close(); err != nil {
 			t.Fatal(err)
+		}
+		if i := slices.IndexFunc(kept, func(key []byte) bool { return model[string(key)] == "" }); i >= 0 { // or a fault: the file's map is gone
+			t.Errorf("seed %d: what a writer was given has become %q", seed, kept[i])
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -22,8 +21,8 @@ import (
 // folder: who may use the folder may run the member.
 
 func listenAdmin(dir string) (net.Listener, error) {
-	path := folder.Socket(dir)
-	if err := privateFolder(filepath.Dir(path)); err != nil {
+	path, err := folder.PrepareSocket(dir)
+	if err != nil {
 		return nil, fmt.Errorf("making a place for the admin socket: %w", err)
 	}
 	// Left behind by a process that was killed: the folder's lock is ours.
@@ -39,20 +38,6 @@ func listenAdmin(dir string) (net.Listener, error) {
 		return nil, fmt.Errorf("protecting the admin socket: %w", err)
 	}
 	return ln, nil
-}
-
-func privateFolder(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	info, err := os.Lstat(dir)
-	if err != nil {
-		return err
-	}
-	if !info.IsDir() {
-		return fmt.Errorf("%s is not a folder", dir)
-	}
-	return nil
 }
 
 // adminHandler is the admin interface: JSON over HTTP. Errors are an Error

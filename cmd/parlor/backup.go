@@ -123,6 +123,9 @@ func writeWhole(ctx context.Context, path string, write func(context.Context, io
 		return fmt.Errorf("making %s: %w", path, err)
 	}
 	folder, err := os.Open(filepath.Dir(path))
+	if errors.Is(err, fs.ErrPermission) {
+		return nil // one to drop files into, whose names come to disk when they may
+	}
 	if err != nil {
 		return fmt.Errorf("making %s: %w", path, err)
 	}

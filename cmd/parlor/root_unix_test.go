@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -54,6 +55,13 @@ func TestRootBesideTheService(t *testing.T) {
 		t.Fatalf("restoring has saved %v, %v", saved, err)
 	}
 	g.mustParlor(t, service, "restore", saved[0], "--yes")
+
+	// The service may drop its backups where it cannot see the others.
+	drop := filepath.Join(g.dir, "drop")
+	if err := errors.Join(os.Mkdir(drop, 0o700), os.Chmod(drop, 0o733)); err != nil {
+		t.Fatal(err)
+	}
+	g.mustParlor(t, service, "backup", filepath.Join(drop, "night.parlor"))
 
 	if err := service.kill(); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -180,7 +181,7 @@ func (f *serveFlags) complete(o *server.Options, logs io.Writer) error {
 		if err != nil {
 			return wrongUsef("reading --seed: %w", err)
 		}
-		if err := json.Unmarshal(content, &o.Seed); err != nil {
+		if err := json.Unmarshal(bytes.TrimPrefix(content, []byte("\ufeff")), &o.Seed); err != nil {
 			return wrongUsef("--seed %s: %w", f.seedFile, err)
 		}
 	}

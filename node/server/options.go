@@ -184,7 +184,7 @@ func (o Options) ReadPassword() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading --resp-password-file: %w", explainDenied(err))
 	}
-	password := strings.TrimSpace(string(content))
+	password := strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff")) // editors of Windows begin with that
 	if password == "" {
 		return "", fmt.Errorf("--resp-password-file %s is empty", o.RESPPasswordFile)
 	}

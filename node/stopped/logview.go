@@ -14,6 +14,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/staging"
 	"github.com/parlorchat/parlor/raftfsm"
 	"github.com/parlorchat/parlor/storage"
 )
@@ -48,7 +49,10 @@ func openLogView(dir string) (_ *logView, err error) {
 	if v.damage != nil && !errors.Is(v.damage, raftfsm.ErrLogDamaged) {
 		return nil, fmt.Errorf("reading the log: %w", v.damage)
 	}
-	if v.dir, err = os.MkdirTemp("", "parlor-log-"); err != nil {
+	if v.dir, err = os.MkdirTemp("", "parlor-log-"); err != nil { // in a container there may be no other place to write
+		v.dir, err = os.MkdirTemp(dir, staging.Pattern)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("reading the log: %w", err)
 	}
 	defer func() {

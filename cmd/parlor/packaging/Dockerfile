@@ -13,12 +13,13 @@ ARG VERSION=0.1.0-dev
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=linux GOARCH=$TARGETARCH go build -trimpath -buildvcs=false \
         -ldflags "-s -w -buildid= -X main.version=$VERSION" -o /out/parlor ./cmd/parlor \
-    && mkdir -p /out/data
+    && mkdir -p /out/data /out/tmp
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/parlor /parlor
 COPY --from=build --chown=65532:65532 --chmod=700 /out/data /data
+COPY --from=build --chown=65532:65532 --chmod=1777 /out/tmp /tmp
 USER 65532:65532
 ENV PARLOR_DATA_DIR=/data PARLOR_HTTP=0.0.0.0:8080
 VOLUME /data

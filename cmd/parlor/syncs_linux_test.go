@@ -18,6 +18,9 @@ import (
 func TestNothingCountsBeforeItIsOnDisk(t *testing.T) {
 	t.Parallel()
 	g := layOutGroup(t, 2, nil)
+	if real, _ := filepath.EvalSymlinks(g.dir); real != g.dir {
+		t.Skip("the folder for temporary files is behind a link: strace would have two names for each file")
+	}
 	for _, m := range g.members {
 		m.program = traced(t)
 	}

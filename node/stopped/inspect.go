@@ -46,7 +46,7 @@ func readBackup(r io.Reader, tmp string, fn func(storage.Reader, storage.State) 
 	}
 	s, err := staging.Open(tmp, b.Manifest().ClusterID)
 	if err != nil {
-		return m, "", fmt.Errorf("making room for the backup (--tmp names another place): %w", err)
+		return m, "", fmt.Errorf("making room for the backup: %w", err)
 	}
 	defer s.Remove()
 	s.Manifest = b.Manifest()

@@ -76,9 +76,9 @@ var Templates = []string{
 
 	"XADD $Q [ NOMKSTREAM ] $E { $M $V }", "XADD $Q $* { $M $V }", "XADD $Q [ MAXLEN [ = ] $j ] $E { $M $V }", "XADD $Q MINID $E $E $M $V", "XADD $Q $E { $M $V }", "XADD $Q $U { $M $V }", "XADD $Q $U { $M $V }", "XADD $Q $U { $M $V }",
 	"XLEN $Q", "XRANGE $Q $N $N [ COUNT $j ]", "XREVRANGE $Q $N $N [ COUNT $j ]", "XDEL $Q { $E }", "XTRIM $Q MAXLEN [ = ] $R", "XTRIM $Q MINID [ = ] $E", "XTRIM $Q [ MAXLEN $R ] [ MINID $E ] [ LIMIT $b ]",
-	"XSETID $Q $E [ ENTRIESADDED $R ] [ MAXDELETEDID $E ]", "XREAD [ COUNT $j ] STREAMS $Q $E", "XREAD [ COUNT $j ] STREAMS $Q $Q $E $E", "XREAD STREAMS $Q $", "XREAD BLOCK $b STREAMS $Q $E",
+	"XSETID $Q $E [ ENTRIESADDED $R ] [ MAXDELETEDID $E ]", "XREAD [ COUNT $j ] STREAMS $Q $E", "XREAD [ COUNT $j ] STREAMS $Q $Q $E $E", "XREAD STREAMS $Q $", "XREAD BLOCK 1|20|-1 STREAMS $Q $E",
 	"XREADGROUP GROUP $g $c [ COUNT $j ] [ NOACK ] STREAMS $Q >", "XREADGROUP GROUP $g $c COUNT 3 STREAMS $Q >", "XREADGROUP GROUP $g $c [ COUNT $j ] STREAMS $Q $E",
-	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E", "XREADGROUP GROUP $g $c BLOCK $b STREAMS $Q >|0", "XADD $Q $U { $s $s }",
+	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E", "XREADGROUP GROUP $g $c BLOCK 1|20|-1 STREAMS $Q >|0", "XADD $Q $U { $s $s }",
 	"XGROUP CREATE $Q $g $E|$ [ MKSTREAM ] [ ENTRIESREAD $R ]", "XGROUP CREATE $Q $g 0 MKSTREAM", "XGROUP SETID $Q $g $E|$ [ ENTRIESREAD $R ]", "XGROUP DESTROY $Q $g", "XGROUP CREATECONSUMER $Q $g $c",
 	"XGROUP DELCONSUMER $Q $g $c", "XGROUP NOSUCH $Q", "XACK $Q $g { $E }", "XPENDING $Q $g", "XPENDING $Q $g [ IDLE $w ] $N $N $j [ $c ]",
 	"XCLAIM $Q $g $c $w { $E } [ IDLE $w ] [ RETRYCOUNT $j ] [ FORCE ] [ JUSTID ]", "XCLAIM $Q $g $c $w { $E } [ TIME $P ] [ LASTID $E ]", "XCLAIM $Q $g $c 0 { $E } { $E } IDLE 7200000 FORCE",

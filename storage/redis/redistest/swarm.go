@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -44,5 +45,19 @@ func (m *Maker) Garbled(templates []string) []string {
 		to = from
 	}
 	i, j := piece(other)
-	return slices.Replace(args, from, to, other[i:j]...)
+	garbled := slices.Concat(args[:from], other[i:j], args[to:])
+	if slices.ContainsFunc(kin, hasTime) && slices.ContainsFunc(garbled, isShortTime) {
+		return args // the two servers would not see it pass at the same moment
+	}
+	return garbled
+}
+
+func hasTime(template string) bool {
+	return slices.ContainsFunc([]string{"$R000", "$T", "$P", "$w"}, func(kind string) bool { return strings.Contains(template, kind) })
+}
+
+// isShortTime says whether an argument, if it is taken for milliseconds, may pass within a round.
+func isShortTime(arg string) bool {
+	n, err := strconv.Atoi(arg)
+	return err == nil && n > 0 && n < 100_000
 }

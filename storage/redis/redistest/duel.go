@@ -178,7 +178,7 @@ func (d *Duel) scan(args []string) {
 		d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
 		return
 	}
-	if slices.Contains(args[:len(args)-1], "") {
+	if slices.ContainsFunc(args[:len(args)-1], func(a string) bool { return a == "" || a[0] == '+' || a[0] == '-' }) {
 		return // 7.0 takes that for a cursor
 	}
 	all := func(do func(args ...string) command.Reply) command.Reply {
@@ -285,6 +285,9 @@ func (d *Duel) exchange(args []string) {
 
 // sort compares what SORT answers, as far as its order is defined.
 func (d *Duel) sort(args []string) {
+	if by := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "BY") }); by >= 0 && has(args[by+1:], "BY") {
+		return // in Redis one without a star counts, wherever it stands
+	}
 	set := len(args) > 1 && d.Ours.Do("TYPE", args[1]).Text() == "set"
 	if (has(args, "ALPHA") && has(args, "BY")) || (has(args, "ALPHA") && !has(args, "STORE")) || (has(args, "BY") && set && !has(args, "STORE")) {
 		if has(args, "LIMIT") || has(args, "STORE") {

@@ -133,7 +133,7 @@ type addition struct {
 
 func parseAddition(args [][]byte) (a addition, err error) {
 	i := 2
-	for ; i < len(args)-1; i++ {
+	for ; i < len(args); i++ {
 		if string(args[i]) == "*" {
 			break
 		}

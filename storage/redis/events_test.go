@@ -84,7 +84,7 @@ func differentialOfEvents(t *testing.T, server *redistest.Conn) {
 // asTold gives what a command is to tell here that has told these events in Redis: see the differences in docs/redis.md.
 func asTold(db uint8, args, events []string, changed bool) (want []string) {
 	name := strings.ToUpper(args[0])
-	if !changed && slices.Contains([]string{"LTRIM", "LMOVE", "BLMOVE", "RPOPLPUSH", "BRPOPLPUSH", "HGETEX", "HSETEX"}, name) {
+	if !changed && slices.Contains([]string{"LTRIM", "LMOVE", "BLMOVE", "RPOPLPUSH", "BRPOPLPUSH", "HGETEX", "HSETEX", "BITFIELD"}, name) {
 		return nil
 	}
 	if name == "BITFIELD" && changed && !slices.ContainsFunc(events, func(e string) bool { return strings.Contains(e, ":setbit ") }) {

@@ -2,7 +2,6 @@ package redistest
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -46,18 +45,12 @@ func (m *Maker) Garbled(templates []string) []string {
 	}
 	i, j := piece(other)
 	garbled := slices.Concat(args[:from], other[i:j], args[to:])
-	if slices.ContainsFunc(kin, hasTime) && slices.ContainsFunc(garbled, isShortTime) {
-		return args // the two servers would not see it pass at the same moment
+	if slices.ContainsFunc(kin, hasTime) || slices.Contains(garbled, "*") {
+		return args // any number could become a time, which two servers do not see pass together; a Duel takes a star for XADD's id
 	}
 	return garbled
 }
 
 func hasTime(template string) bool {
 	return slices.ContainsFunc([]string{"$R000", "$T", "$P", "$w"}, func(kind string) bool { return strings.Contains(template, kind) })
-}
-
-// isShortTime says whether an argument, if it is taken for milliseconds, may pass within a round.
-func isShortTime(arg string) bool {
-	n, err := strconv.Atoi(arg)
-	return err == nil && n > 0 && n < 100_000
 }

@@ -59,9 +59,7 @@ func TestABackupFromAnyMemberHoldsWhatWasAcknowledgedAnywhere(t *testing.T) {
 func restoreNew(t testing.TB, g *group, file []byte) (Restored, *Node, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "restored")
-	_, r, err := RestoreNew(t.Context(), g.options(dir), func() (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(file)), nil
-	})
+	_, r, err := RestoreNew(t.Context(), g.options(dir), bytes.NewReader(file))
 	if err != nil {
 		if _, serr := os.Stat(dir); !errors.Is(serr, os.ErrNotExist) {
 			t.Errorf("the refused restore has left something: %v", serr)
@@ -79,18 +77,13 @@ func TestARestoreThatBreaksOffIsRememberedAndCanBeRunAgain(t *testing.T) {
 	g := form(t, 1, renewing)
 	file, _ := backupOf(t, g.members[0])
 	dir := filepath.Join(t.TempDir(), "restored")
-	readings := [][]byte{file, file[:len(file)/2], file, file}
-	open := func() (io.ReadCloser, error) {
-		next := readings[0]
-		readings = readings[1:]
-		return io.NopCloser(bytes.NewReader(next)), nil
-	}
-	_, _, err := RestoreNew(t.Context(), g.options(dir), open)
+	pipe := func(b []byte) io.Reader { return bytes.NewBuffer(b) } // which cannot go back
+	_, _, err := RestoreNew(t.Context(), g.options(dir), pipe(file[:len(file)/2]))
 	wantCode(t, err, fault.Damaged)
 	if _, err := folder.Inspect(dir); !folder.AwaitsState(dir) || !strings.Contains(err.Error(), "parlor restore again") {
 		t.Errorf("the folder does not tell of the restore: %v", err)
 	}
-	_, _, err = RestoreNew(t.Context(), g.options(dir), open)
+	_, _, err = RestoreNew(t.Context(), g.options(dir), pipe(file))
 	must(t, err)
 	_, err = folder.Inspect(dir)
 	must(t, err)

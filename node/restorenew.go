@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/parlorchat/parlor/node/folder"
@@ -14,11 +13,11 @@ import (
 // RestoreNew forms a new group with this member alone, as Init does, whose
 // state is that of a backup. The group has an id and a certificate authority
 // of its own: members of the group that the backup is of cannot take it for
-// theirs, should they come back. open is called twice: the backup is checked to
-// its end before anything is made. If RestoreNew fails, the folder belongs to
+// theirs, should they come back. Nothing is made for a backup that
+// staging.Preview refuses. If RestoreNew fails, the folder belongs to
 // nobody; if it had begun by then, it AwaitsState. There is no setup token in the
 // answer: the state has been set up.
-func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, error)) (Formed, Restored, error) {
+func RestoreNew(ctx context.Context, opts Options, backup io.Reader) (Formed, Restored, error) {
 	var restored Restored
 	if err := opts.check(); err != nil {
 		return Formed{}, restored, err
@@ -26,24 +25,15 @@ func RestoreNew(ctx context.Context, opts Options, open func() (io.ReadCloser, e
 	if err := cmp.Or(folder.CheckOwn(opts.Dir), folder.CheckVacant(opts.Dir)); err != nil { // before the backup is read
 		return Formed{}, restored, err
 	}
-	first, err := open()
+	manifest, backup, err := staging.Preview(backup)
 	if err != nil {
-		return Formed{}, restored, fmt.Errorf("opening the backup: %w", err)
-	}
-	manifest, _, err := staging.CheckBackup(first)
-	if err = errors.Join(err, first.Close()); err != nil {
 		return Formed{}, restored, err
 	}
 	if err := opts.checkBackupLevel(manifest.Level); err != nil {
 		return Formed{}, restored, err
 	}
-	formed, err := initGroup(ctx, opts, func(n *Node) error {
-		r, err := open()
-		if err != nil {
-			return fmt.Errorf("opening the backup: %w", err)
-		}
-		defer r.Close()
-		restored, err = n.Restore(ctx, r, RestoreOptions{Foreign: true})
+	formed, err := initGroup(ctx, opts, func(n *Node) (err error) {
+		restored, err = n.Restore(ctx, backup, RestoreOptions{Foreign: true})
 		return err
 	})
 	if err != nil {

@@ -44,7 +44,7 @@ With - it goes to standard output, for a pipe.`,
 				return err
 			}
 			out := cmd.OutOrStdout()
-			if args[0] == "-" {
+			if args[0] == standardStream {
 				out = cmd.ErrOrStderr()
 			}
 			if asJSON {
@@ -72,7 +72,7 @@ type takenBackup struct {
 func takeBackup(cmd *cobra.Command, dir, path string, o node.BackupOptions) (takenBackup, error) {
 	done := takenBackup{File: path}
 	var err error
-	if path == "-" {
+	if path == standardStream {
 		if stdout, ok := cmd.OutOrStdout().(*os.File); ok && isTerminal(stdout) {
 			return done, wrongUsef("standard output is a terminal: give a file, or send it through a pipe")
 		}

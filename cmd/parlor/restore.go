@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -29,7 +27,7 @@ func restoreCommand() *cobra.Command {
 	o := server.Options{Version: version}
 	f := restoreFlags{}
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore FILE|-",
 		Short: "Put a running group back to a backup, or make a new group of one",
 		Long: `With the data folder of a running node: replaces the whole group's state, on all its
 nodes, by that of the backup. What was written since the backup is lost; a backup of
@@ -41,13 +39,15 @@ With an empty data folder and --cluster: makes the first node of a new group tha
 with the backup's state, as parlor init does with an empty one. Run parlor serve
 afterwards and join the other machines.
 
-Either way the backup is checked to its last row before anything changes.`,
+Either way the backup is checked to its last row before anything changes.
+With - it comes from standard input, for a pipe.`,
 		Example: `  parlor restore noon.parlor --data-dir /var/lib/parlor --yes
-  parlor restore noon.parlor --data-dir /var/lib/parlor --cluster 10.0.0.1:7400 --http 0.0.0.0:8080`,
-		Args: oneArgument("restore needs the file of a backup"),
+  parlor restore noon.parlor --data-dir /var/lib/parlor --cluster 10.0.0.1:7400 --http 0.0.0.0:8080
+  zstdcat noon.parlor.zst | parlor restore - --data-dir /var/lib/parlor --yes`,
+		Args: oneArgument("restore needs the file of a backup, or - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.file = args[0]
-			if f.save == "-" {
+			if f.save == standardStream {
 				return wrongUsef("--save needs the name of a file")
 			}
 			_, err := folder.Inspect(o.Dir)
@@ -82,8 +82,12 @@ Either way the backup is checked to its last row before anything changes.`,
 
 // restoreNew makes the first node of a new group.
 func restoreNew(cmd *cobra.Command, o server.Options, f restoreFlags) error {
-	open := func() (io.ReadCloser, error) { return os.Open(f.file) }
-	formed, restored, err := server.RestoreNew(cmd.Context(), o, open)
+	file, err := openBackup(f.file)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	formed, restored, err := server.RestoreNew(cmd.Context(), o, file)
 	if err != nil {
 		return err
 	}
@@ -110,7 +114,12 @@ const longRestore = 512 << 20
 
 // restoreRunning puts a running group back to a backup.
 func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
-	manifest, err := checkBackupFile(f.file)
+	file, err := openBackup(f.file)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	manifest, backup, err := staging.Preview(file)
 	if err != nil {
 		return err
 	}
@@ -121,12 +130,12 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 	}
 	if !f.foreign && manifest.ClusterID != status.ClusterID {
 		return &fault.Error{Code: fault.WrongCluster, Message: fmt.Sprintf(
-			"%s is a backup of group %s, this is group %s: if that is meant, say --foreign", f.file, manifest.ClusterID, status.ClusterID)}
+			"%s is a backup of group %s, this is group %s: if that is meant, say --foreign", backupName(f.file), manifest.ClusterID, status.ClusterID)}
 	}
 	if !f.yes {
 		return &wrongUse{&fault.Error{Code: fault.Confirm, Message: fmt.Sprintf(
 			"the state of group %s, now at index %d, would become that of %s, taken at %s at index %d, on all %d nodes; nothing was changed: add --yes to do it",
-			status.ClusterID, status.Applied, f.file, when(manifest.CreatedAt), manifest.Index, len(status.Members))}}
+			status.ClusterID, status.Applied, backupName(f.file), when(manifest.CreatedAt), manifest.Index, len(status.Members))}}
 	}
 	tell := func(step string) {
 		if manifest.Size >= longRestore {
@@ -142,13 +151,8 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 		// Now, for the node goes on if this command is ended, and a second try would save what the first has restored.
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "what there is now was saved as %s: restoring that undoes this\n", saved)
 	}
-	file, err := os.Open(f.file)
-	if err != nil {
-		return fmt.Errorf("opening the backup: %w", err)
-	}
-	defer func() { _ = file.Close() }()
 	tell("the node checks every row while the group goes on; then writes wait until a majority has the table. This takes minutes, and parlor status shows the last part")
-	restored, err := admin.Restore(cmd.Context(), file, node.RestoreOptions{Foreign: f.foreign})
+	restored, err := admin.Restore(cmd.Context(), backup, node.RestoreOptions{Foreign: f.foreign})
 	if code(err) == fault.Unknown {
 		return fault.New(fault.Unknown, "the node on the data folder "+dir+" has ended in the middle, and the group may have either state: restore again, on any node that runs")
 	}
@@ -164,17 +168,6 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "before   %s\n", saved)
 	}
 	return nil
-}
-
-// checkBackupFile reads a backup from its beginning to its end.
-func checkBackupFile(path string) (node.Manifest, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return node.Manifest{}, fmt.Errorf("opening the backup: %w", err)
-	}
-	defer func() { _ = file.Close() }()
-	m, _, err := staging.CheckBackup(file)
-	return m, err
 }
 
 // saveFirst takes a backup of what is about to be replaced. What it makes in the

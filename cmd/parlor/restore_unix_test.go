@@ -28,22 +28,19 @@ func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The command reads the file twice, to check it and to send it. Pipes let the node die in the middle of the second.
-	file, second := filepath.Join(g.dir, "noon.parlor"), filepath.Join(g.dir, "second")
-	if err := errors.Join(syscall.Mkfifo(file, 0o600), syscall.Mkfifo(second, 0o600)); err != nil {
+	// A pipe lets the node die just before the end of the backup.
+	file := filepath.Join(g.dir, "noon.parlor")
+	if err := syscall.Mkfifo(file, 0o600); err != nil {
 		t.Fatal(err)
-	}
-	feed := func(part []byte, beforeTheEnd func() error) error {
-		pipe, err := os.OpenFile(file, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		_, err = pipe.Write(part)
-		return errors.Join(err, beforeTheEnd(), pipe.Close())
 	}
 	fed := make(chan error, 1)
 	go func() {
-		fed <- errors.Join(feed(backup, func() error { return os.Rename(second, file) }), feed(backup[:len(backup)-1], m.kill))
+		pipe, err := os.OpenFile(file, os.O_WRONLY, 0)
+		if err == nil {
+			_, err = pipe.Write(backup[:len(backup)-1])
+			err = errors.Join(err, m.kill(), pipe.Close())
+		}
+		fed <- err
 	}()
 	before := filepath.Join(g.dir, "before.parlor")
 	_, err = parlor(t.Context(), "restore", file, "--data-dir", m.dataDir, "--yes", "--save", before)

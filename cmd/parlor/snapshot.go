@@ -27,7 +27,7 @@ func snapshotCommand() *cobra.Command {
 	return cmd
 }
 
-const snapshotArgument = "it needs the file of a backup, or the data folder of a node that does not run"
+const snapshotArgument = "it needs the file of a backup, - for standard input, or the data folder of a node that does not run"
 
 // look shows a data folder, of which every row is read if that is asked for, or
 // what reading a backup finds.
@@ -39,9 +39,9 @@ func look(out io.Writer, path string, asJSON, everyRow bool, read func(file *os.
 		}
 		return showFolder(out, path, folder, asJSON)
 	}
-	file, err := os.Open(path)
+	file, err := openBackup(path)
 	if err != nil {
-		return fmt.Errorf("opening the backup: %w", err)
+		return err
 	}
 	defer func() { _ = file.Close() }()
 	seen := seenBackup{File: path}
@@ -54,7 +54,7 @@ func look(out io.Writer, path string, asJSON, everyRow bool, read func(file *os.
 func snapshotInspectCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "inspect FILE|DIR",
+		Use:   "inspect FILE|-|DIR",
 		Short: "Say what a backup or a data folder holds; the checksum of a backup is checked",
 		Args:  oneArgument(snapshotArgument),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,7 +73,7 @@ func snapshotVerifyCommand() *cobra.Command {
 	var asJSON bool
 	var tmp string
 	cmd := &cobra.Command{
-		Use:   "verify FILE|DIR",
+		Use:   "verify FILE|-|DIR",
 		Short: "Read every row of a backup or a data folder and check that all agrees",
 		Long: `Puts the table of a backup together, in a folder for temporary files, and checks the
 checksum, the structure, every row, and that the rows give the state hash of the

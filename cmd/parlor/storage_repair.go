@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/parlorchat/parlor/node/stopped"
 	"github.com/spf13/cobra"
@@ -29,9 +28,9 @@ This is for a group of one. A node that has others takes their table: parlor clu
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var backup io.Reader
 			if from != "" {
-				file, err := os.Open(from)
+				file, err := openBackup(from)
 				if err != nil {
-					return fmt.Errorf("opening the backup: %w", err)
+					return err
 				}
 				defer func() { _ = file.Close() }()
 				backup = file
@@ -52,7 +51,7 @@ This is for a group of one. A node that has others takes their table: parlor clu
 		},
 	}
 	addStoppedDir(cmd, &dir)
-	cmd.Flags().StringVar(&from, "from", "", "file of a backup to take lost rows from")
+	cmd.Flags().StringVar(&from, "from", "", "file of a backup to take lost rows from, or - for standard input")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }

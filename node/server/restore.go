@@ -8,13 +8,12 @@ import (
 )
 
 // RestoreNew makes the data folder that of the first member of a new group
-// with the state of a backup, and keeps the addresses for Run. open is called
-// twice.
-func RestoreNew(ctx context.Context, o Options, open func() (io.ReadCloser, error)) (node.Formed, node.Restored, error) {
+// with the state of a backup, and keeps the addresses for Run.
+func RestoreNew(ctx context.Context, o Options, backup io.Reader) (node.Formed, node.Restored, error) {
 	if err := o.checkListening(); err != nil {
 		return node.Formed{}, node.Restored{}, err
 	}
-	formed, restored, err := node.RestoreNew(ctx, o.memberOptions(Table()), open)
+	formed, restored, err := node.RestoreNew(ctx, o.memberOptions(Table()), backup)
 	if err != nil {
 		return node.Formed{}, node.Restored{}, err
 	}

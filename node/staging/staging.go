@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -146,6 +147,26 @@ func Reap(dir string) error {
 // has the code NOTBACKUP, NEWER or DAMAGED. It gives what is in it and the
 // file's checksum, in hex.
 func CheckBackup(r io.Reader) (backup.Manifest, string, error) { return CopyBackup(io.Discard, r) }
+
+// Preview says what a backup holds, for who has to decide before he uses it, and gives
+// all of it to read. A file is checked to its end, with the errors of CheckBackup. Of a
+// pipe, which can be read only once, just the manifest is: damage shows when it is staged.
+func Preview(r io.Reader) (m backup.Manifest, whole io.Reader, err error) {
+	if file, ok := r.(io.Seeker); ok {
+		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
+			if m, _, err = CheckBackup(r); err == nil {
+				_, err = file.Seek(start, io.SeekStart)
+			}
+			return m, r, err
+		}
+	}
+	var beginning bytes.Buffer
+	b, err := backup.Open(io.TeeReader(r, &beginning))
+	if err != nil {
+		return m, nil, BackupError(err)
+	}
+	return b.Manifest(), io.MultiReader(&beginning, r), nil
+}
 
 // CopyBackup copies a backup and checks it on the way, to its last byte: only
 // without an error is the copy good.

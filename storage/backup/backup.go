@@ -107,14 +107,12 @@ func Open(r io.Reader) (*Reader, error) {
 	b := &Reader{sum: sha256.New()}
 	b.r = io.TeeReader(r, b.sum)
 	head := make([]byte, headSize)
-	if _, err := io.ReadFull(b.r, head); err != nil {
-		if !short(err) {
-			return nil, fmt.Errorf("reading the backup: %w", err)
-		}
-		return nil, ErrNotBackup
+	n, err := io.ReadFull(b.r, head)
+	if err != nil && !short(err) {
+		return nil, fmt.Errorf("reading the backup: %w", err)
 	}
-	if string(head[:len(magic)]) != magic {
-		return nil, ErrNotBackup
+	if err != nil || string(head[:len(magic)]) != magic {
+		return nil, notBackup(head[:n])
 	}
 	format := binary.BigEndian.Uint32(head[len(magic):])
 	length := binary.BigEndian.Uint32(head[len(magic)+4:])
@@ -138,6 +136,22 @@ func Open(r io.Reader) (*Reader, error) {
 		return nil, fmt.Errorf("%w: a snapshot of %d bytes", ErrDamaged, b.manifest.Size)
 	}
 	return b, nil
+}
+
+// notBackup is the error for a file that begins with head, and says what it is
+// where that is one of the forms in which backups are kept.
+func notBackup(head []byte) error {
+	if len(head) == 0 {
+		return fmt.Errorf("%w: it is empty", ErrNotBackup)
+	}
+	for _, form := range []struct{ magic, program string }{
+		{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd7zXZ\x00", "xz"}, {"BZh", "bzip2"}, {"\x04\x22\x4d\x18", "lz4"},
+	} {
+		if bytes.HasPrefix(head, []byte(form.magic)) {
+			return fmt.Errorf("%w: it is compressed: pipe it through %s -d, and give - for the file", ErrNotBackup, form.program)
+		}
+	}
+	return ErrNotBackup
 }
 
 // Manifest is what the backup says of itself.

@@ -199,6 +199,9 @@ func (d *Duel) scan(args []string) {
 		if n := strings.ToUpper(args[0]); n == "HSCAN" || n == "ZSCAN" {
 			size = 2
 		}
+		if strings.EqualFold(args[0], "ZSCAN") {
+			sameDigits(out.Elems)
+		}
 		return distinct(Sorted(out, size), size)
 	}
 	d.compare(args, all(d.Ours.Do), all(d.Theirs.Do))

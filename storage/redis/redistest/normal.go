@@ -2,7 +2,9 @@ package redistest
 
 import (
 	"bytes"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
@@ -69,6 +71,16 @@ func positiveZero(r command.Reply) command.Reply {
 		r.Elems[i] = positiveZero(e)
 	}
 	return r
+}
+
+// sameDigits writes the scores from 1e17 on, of members with their scores, in one way. How ZSCAN writes
+// them depends on the form in which a set is kept, and that on how it has come about.
+func sameDigits(pairs []command.Reply) {
+	for i := 1; i < len(pairs); i += 2 {
+		if f, err := strconv.ParseFloat(string(pairs[i].Str), 64); err == nil && math.Abs(f) >= 1e17 {
+			pairs[i] = command.BulkString(strconv.FormatFloat(f, 'g', 17, 64))
+		}
+	}
 }
 
 // MaskInfo takes times and Redis's tree out of XINFO.

@@ -43,6 +43,7 @@ func (n *Node) answerBackup(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	o.Onto, _ = strconv.ParseUint(r.FormValue("onto"), 10, 64) // else it is not known
 	b, err := n.startBackup(r.Context(), o)
 	if err != nil {
 		AnswerAdmin(w, nil, err)
@@ -66,7 +67,7 @@ func (n *Node) answerBackup(w http.ResponseWriter, r *http.Request) {
 // Backup writes a backup of the group to w, checked on its way: without an
 // error, the file is good.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (m Manifest, sum string, err error) {
-	path := "/backup?rate=" + strconv.FormatInt(o.Rate, 10)
+	path := "/backup?rate=" + strconv.FormatInt(o.Rate, 10) + "&onto=" + strconv.FormatUint(o.Onto, 10)
 	if o.Stale {
 		path += "&stale=1"
 	}

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
@@ -352,4 +355,44 @@ func memberIn(s Status, id string) Member {
 		}
 	}
 	return Member{}
+}
+
+// The data folder is on what the system's disk has left, and the table on a disk that was bought for it.
+func TestAMemberGoesByTheDisksOfItsLogAndItsTable(t *testing.T) {
+	t.Parallel()
+	const mb = 1 << 20
+	const system, table, log, elsewhere = 1, 2, 3, 4
+	logDisk := folder.Disk{Total: 512 * mb, Free: 400 * mb, Device: log}
+	g := form(t, 1, func(o *Options) {
+		o.Limits = Limits{}
+		o.disk = func(path string) folder.Disk {
+			switch below, _ := filepath.Rel(o.Dir, path); {
+			case strings.HasPrefix(below, folder.Table):
+				return folder.Disk{Total: fakeTotal, Free: fakeTotal, Device: table}
+			case below == folder.Log:
+				return logDisk
+			}
+			return folder.Disk{Total: 8 * mb, Free: 7 * mb, Device: system}
+		}
+	})
+	m := g.members[0]
+	if kept := m.opt.Limits.LogBytes; kept != 64*mb {
+		t.Errorf("it keeps %d MB of log on a disk of 512", kept/mb)
+	}
+	if status, err := NewAdmin(m.opt.Dir).Status(t.Context()); err != nil || status.Disk.Total != logDisk.Total {
+		t.Errorf("its status tells of %+v, not of the fullest disk (%v)", status.Disk, err)
+	}
+	g.do(m, "SET", "large", strings.Repeat("v", 10*mb))
+	file, _ := backupOf(t, m)
+	_, err := m.Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
+	must(t, err)
+
+	for device, fits := range map[uint64]bool{system: false, table: true, elsewhere: true} {
+		_, _, err := NewAdmin(m.opt.Dir).Backup(t.Context(), io.Discard, BackupOptions{Rate: -1, Onto: device})
+		if fits {
+			must(t, err)
+		} else {
+			wantCode(t, err, fault.NoSpace)
+		}
+	}
 }

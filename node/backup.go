@@ -47,6 +47,9 @@ type BackupOptions struct {
 	// Stale takes the state as this member has it, without asking whether it
 	// has all that was committed: the way when there is no majority.
 	Stale bool
+	// Onto is the Device of the disk that it is written to; 0: not known. If that is one of the
+	// member's own, a backup that would raise the alarm there is refused (NOSPACE).
+	Onto uint64
 }
 
 // openBackup is a backup that is about to be written.
@@ -83,6 +86,10 @@ func (n *Node) startBackup(ctx context.Context, o BackupOptions) (*openBackup, e
 	stream, err := n.db.OpenProofreadStream(raftfsm.Audit)
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
+	}
+	if err := n.checkBackupRoom(o.Onto, uint64(stream.Used())); err != nil {
+		stream.Close()
+		return nil, err
 	}
 	st := stream.State()
 	b := &openBackup{stream: stream, source: stream, manifest: Manifest{

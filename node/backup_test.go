@@ -327,7 +327,7 @@ func TestABadBackupChangesNothing(t *testing.T) {
 		if got := get(t, m, "x"); got != "now" {
 			t.Fatalf("%s has changed the state: %q", what, got)
 		}
-		if left, _ := filepath.Glob(filepath.Join(m.opt.Dir, staging.Pattern)); len(left) > 0 {
+		if left, _ := filepath.Glob(filepath.Join(m.opt.Dir, folder.Table, staging.Pattern)); len(left) > 0 {
 			t.Errorf("%s has left %v", what, left)
 		}
 	}

@@ -174,7 +174,7 @@ func (o Options) withDefaults() Options {
 		o.disk = folder.DiskOf
 	}
 	orDefault(&o.memory, memory.Limit())
-	o.Limits = o.Limits.budget(o.disk(o.Dir).Total, o.memory).withDefaults()
+	o.Limits = o.Limits.budget(o.smallestDisk(), o.memory).withDefaults()
 	o.Timing = o.Timing.withDefaults()
 	return o
 }

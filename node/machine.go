@@ -217,7 +217,7 @@ func (m *machine) openState(n *Node) error {
 		files = n.opt.store(files)
 	}
 	m.wal = &watchedLog{LogStore: files, observed: n.metrics.append.Update, grown: make(chan struct{}, 1)}
-	m.wal.step = n.opt.Limits.need(n.opt.disk(n.opt.Dir).Total) / 16
+	m.wal.step = n.opt.Limits.need(n.opt.smallestDisk()) / 16
 	m.guarded = raftfsm.NewLogStore(m.wal, n.opt.Fatal)
 	if err := m.reconcile(n.opt.recovering != nil); err != nil {
 		return err

@@ -112,10 +112,10 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_quarantined", func() float64 { return oneIf(n.Quarantined() != nil) })
 	gauge("parlor_voters", func() float64 { v, _ := n.voters(); return float64(v) })
 	gauge("parlor_voters_unreached", func() float64 { return float64(n.unreached.Load()) })
-	gauge("parlor_disk_free_bytes", func() float64 { return float64(n.opt.disk(n.opt.Dir).Free) })
-	gauge("parlor_disk_total_bytes", func() float64 { return float64(n.opt.disk(n.opt.Dir).Total) })
+	gauge("parlor_disk_free_bytes", func() float64 { return float64(n.opt.fullestDisk().Free) })
+	gauge("parlor_disk_total_bytes", func() float64 { return float64(n.opt.fullestDisk().Total) })
 	gauge("parlor_disk_needed_bytes", func() float64 {
-		d := n.usage(false).disks[0]
+		d := n.usage(false).of(n.opt.fullestDisk())
 		return float64(n.opt.Limits.need(d.Total) + d.coming + d.rows)
 	})
 	gauge("parlor_ballast_bytes", func() float64 { return float64(n.ballast()) })

@@ -322,6 +322,8 @@ func TestAMemberThatCannotStartIsReseededWhileItIsStopped(t *testing.T) {
 	id.Peers = peers
 	must(t, id.Write(dir))
 	must(t, os.WriteFile(filepath.Join(dir, folder.Table, "data.db"), bytes.Repeat([]byte("rubbish "), 1<<12), 0o600))
+	far := filepath.Join(t.TempDir(), "another disk")
+	must(t, errors.Join(os.Rename(filepath.Join(dir, folder.Table), far), os.Symlink(far, filepath.Join(dir, folder.Table))))
 	o := g.options(dir)
 	o.Cluster = ""
 	_, err = Open(o)
@@ -334,8 +336,11 @@ func TestAMemberThatCannotStartIsReseededWhileItIsStopped(t *testing.T) {
 	if done.Bytes == 0 || done.Index == 0 {
 		t.Errorf("reseeded: %+v", done)
 	}
-	if aside, _ := filepath.Glob(filepath.Join(dir, folder.Table+".damaged-*")); len(aside) != 1 {
+	if aside, _ := filepath.Glob(filepath.Join(far, "damaged-table-*", "data.db")); len(aside) != 1 {
 		t.Errorf("put aside: %v", aside)
+	}
+	if _, err := os.Stat(filepath.Join(far, "data.db")); err != nil {
+		t.Errorf("the new table is not on the disk that is meant for it: %v", err)
 	}
 	g.restart(f, dir)
 	waitReady(t, g.members[f])

@@ -274,7 +274,7 @@ func TestAResetFolderKeepsWhatIsNotTheMembers(t *testing.T) {
 	entries, err := os.ReadDir(dir)
 	must(t, err)
 	for _, e := range entries {
-		if !strings.Contains("backups "+folder.LockFile, e.Name()) {
+		if !strings.Contains("backups "+folder.LockFile, e.Name()) && !folder.IsEmptyPlace(dir, e.Name()) {
 			t.Errorf("%s is still there", e.Name())
 		}
 	}

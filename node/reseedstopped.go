@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/parlorchat/parlor/node/fault"
@@ -16,7 +14,7 @@ import (
 
 // ReseedStopped is Reseed for a member that does not run, perhaps because its
 // table is so damaged that it cannot. Its log, its term and its vote stay. A
-// table that cannot be opened is put aside under another name.
+// table that cannot be opened is put aside, on its own disk.
 func ReseedStopped(ctx context.Context, opts Options) (Reseeded, error) {
 	opts = opts.withDefaults()
 	if err := opts.check(); err != nil {
@@ -31,6 +29,9 @@ func ReseedStopped(ctx context.Context, opts Options) (Reseeded, error) {
 		return Reseeded{}, err
 	}
 	defer lock.Close()
+	if err := folder.CheckPlaces(opts.Dir); err != nil {
+		return Reseeded{}, err
+	}
 	if len(id.Peers) == 0 {
 		return Reseeded{}, fault.New(fault.Unreachable, "this node knows of no other one in its group: there is nobody to take the state from; restore a backup")
 	}
@@ -47,12 +48,11 @@ func ReseedStopped(ctx context.Context, opts Options) (Reseeded, error) {
 
 func (n *Node) reseedStopped(ctx context.Context) (Reseeded, error) {
 	if err := n.openTable(); err != nil {
-		table := filepath.Join(n.opt.Dir, folder.Table)
-		aside := fmt.Sprintf("%s.damaged-%d", table, time.Now().Unix())
-		n.log.Warn("the table cannot be opened and is put aside", "as", aside, "err", err)
-		if err := os.Rename(table, aside); err != nil {
-			return Reseeded{}, fmt.Errorf("putting the damaged table aside: %w", err)
+		aside, failed := folder.PutTableAside(n.opt.Dir, time.Now())
+		if failed != nil {
+			return Reseeded{}, fmt.Errorf("putting the damaged table aside: %w", failed)
 		}
+		n.log.Warn("the table cannot be opened and is put aside", "in", aside, "err", err)
 		if err := n.openTable(); err != nil {
 			return Reseeded{}, err
 		}

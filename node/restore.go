@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -180,11 +181,11 @@ func (n *Node) stage(r io.Reader, o RestoreOptions) (*staging.Table, error) {
 		return nil, err
 	}
 	// The copy, and the one that the member then gets for itself.
-	used := uint64(cmp.Or(m.Used, m.Size))
-	if free := n.opt.disk(n.opt.Dir).Free; free > 0 && used > free/2 {
-		return nil, fault.New(fault.NoSpace, fmt.Sprintf("restoring %s takes twice as much on the disk of %s, which has %s left", folder.SizeText(used), n.opt.Dir, folder.SizeText(free)))
+	used, table := uint64(cmp.Or(m.Used, m.Size)), filepath.Join(n.opt.Dir, folder.Table)
+	if free := n.opt.disk(table).Free; free > 0 && used > free/2 {
+		return nil, fault.New(fault.NoSpace, fmt.Sprintf("restoring %s takes twice as much on the disk of %s, which has %s left", folder.SizeText(used), table, folder.SizeText(free)))
 	}
-	s, err := staging.Open(n.opt.Dir, n.id.ClusterID)
+	s, err := staging.Open(table, n.id.ClusterID)
 	if err != nil {
 		return nil, fmt.Errorf("making room for the backup: %w", err)
 	}

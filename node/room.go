@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -64,6 +65,19 @@ type diskUse struct {
 	coming   uint64 // bytes that log and journal may yet take
 	rows     uint64 // that wait in memory to be written here
 	hasTable bool   // the table can grow into its free pages here
+}
+
+// of gives the use of one of its disks.
+func (u usage) of(disk folder.Disk) diskUse {
+	return u.disks[max(slices.IndexFunc(u.disks, func(d diskUse) bool { return d.Device == disk.Device }), 0)]
+}
+
+// fullestDisk is the one that status and metrics tell of.
+func (o *Options) fullestDisk() folder.Disk { return folder.Fullest(o.disk, o.Dir) }
+
+// smallestDisk is the size in bytes of the log's disk or the table's, whichever is less; 0: not known.
+func (o *Options) smallestDisk() uint64 {
+	return min(o.disk(filepath.Join(o.Dir, folder.Log)).Total, o.disk(filepath.Join(o.Dir, folder.Table)).Total)
 }
 
 // judge says what is too little; "" if there is enough. raised: there was too
@@ -200,6 +214,24 @@ func (n *Node) checkRoom() error {
 	return nil
 }
 
+// checkBackupRoom refuses a backup of so many bytes onto a disk of this member's on which it would leave too little.
+// One that is the last chance, of files that were removed, may try.
+func (n *Node) checkBackupRoom(device, bytes uint64) error {
+	if device == 0 || n.opt.Limits.DiskFree < 0 || n.Unlinked() != nil {
+		return nil
+	}
+	u := n.usage(false)
+	for _, d := range u.disks {
+		left, need := d, n.opt.Limits.need(d.Total)
+		left.Free -= min(d.Free, bytes)
+		if d.Device == device && !u.enough(left, need, need) {
+			return fault.New(fault.NoSpace, fmt.Sprintf("the backup takes %s, and the disk of %s has %s left: with less the group would take no writes. Write it to another disk, or to a pipe",
+				folder.SizeText(bytes), d.path, folder.SizeText(d.Free)))
+		}
+	}
+	return nil
+}
+
 // Room says how a member that does not run is off for room: what is too little of it for
 // the group to take writes, "" if nothing, and what its table takes, in bytes. The folder
 // need not exist yet.
@@ -327,7 +359,7 @@ func (l Limits) budget(disk, memory uint64) Limits {
 // withRoom says what to do, if an error is that a disk is full.
 func withRoom(dir string, err error) error {
 	// A log that had no room for another file says of the one before that it is sealed.
-	d := folder.DiskOf(dir)
+	d := folder.DiskOf(filepath.Join(dir, folder.Log))
 	noInode := d.Files > 0 && d.FreeFiles == 0
 	noFile := errors.Is(err, wal.ErrSealed) && (noInode || d.Free < uint64(Limits{}.budget(d.Total, 0).withDefaults().SegmentBytes))
 	switch {
@@ -339,7 +371,7 @@ func withRoom(dir string, err error) error {
 		return fault.New(fault.NoSpace, fmt.Sprintf("the disk has run out of inodes: remove other files, and start this node again, nothing is lost: %v", err))
 	}
 	help := ""
-	if folder.Ballast(dir) > 0 {
+	if folder.Ballast(dir) > 0 && folder.Fullest(folder.DiskOf, dir).Device == folder.DiskOf(dir).Device {
 		help = " (for a start, delete " + filepath.Join(dir, folder.BallastFile) + ")"
 	}
 	return fault.New(fault.NoSpace, fmt.Sprintf("the disk is full: make room on it%s, or make it larger, and start this node again, nothing is lost: %v", help, err))

@@ -145,7 +145,7 @@ func (n *Node) state() memberState {
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(), Checkpoint: checkpoint.Index,
 		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(), Stale: n.stale.Load(),
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.appends.soFar(), Entries: n.applying.soFar(),
-		LastContact: n.lastContact(), Disk: n.opt.disk(n.opt.Dir), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
+		LastContact: n.lastContact(), Disk: n.opt.fullestDisk(), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
 	}
 }
 
@@ -172,7 +172,7 @@ func (n *Node) Local() Status {
 		ClusterID: n.id.ClusterID, NodeID: n.id.NodeID, Name: n.opt.Name, Version: n.opt.Version, Level: n.Level(),
 		Role: n.role(), Leader: n.routes.get().leader,
 		Term: me.Term, Last: me.LastIndex, Commit: me.Commit, Applied: me.Applied, StateHash: me.StateHash,
-		Clock: n.readClock(), Disk: n.opt.disk(n.opt.Dir), DataBytes: n.db.Stats().FileBytes,
+		Clock: n.readClock(), Disk: n.opt.fullestDisk(), DataBytes: n.db.Stats().FileBytes,
 		OverlayBytes: n.db.OverlayBytes(), Checkpoint: me.Checkpoint,
 	}
 	s.Quarantine, s.Damage, s.Arriving, s.Alarms = n.Quarantined(), n.damage(), me.Arriving, n.Alarms()

@@ -70,6 +70,15 @@ const (
 	usedMost = 4
 )
 
+// IsLogFile says whether a file in a log's folder is the log's, by its name.
+func IsLogFile(name string) bool {
+	return filepath.Ext(name) == ".wal" || strings.HasPrefix(name, begunPrefix+"0") || isSpare(name) || strings.HasPrefix(name, metaFile)
+}
+
+func isSpare(name string) bool {
+	return name == spareFile || name == spareNewFile || strings.HasPrefix(name, usedPrefix)
+}
+
 // NewLogFiles is for the log in a folder, which must exist, in files of size
 // bytes. It must be closed after the log.
 //
@@ -79,7 +88,7 @@ const (
 func NewLogFiles(dir string, size int) (*LogFiles, error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if name := e.Name(); name == spareFile || name == spareNewFile || strings.HasPrefix(name, usedPrefix) {
+		if name := e.Name(); isSpare(name) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,11 @@ const (
 	incomingPrefix  = "incoming-"
 	incomingSuffix  = ".tmp"
 )
+
+// IsTableFile says whether a file in a table's folder is the table's, by its name.
+func IsTableFile(name string) bool {
+	return slices.Contains([]string{dataName, lockName, journalName, journalTempName, listSumName}, name) || passes(name)
+}
 
 // Options of a DB. The zero value of each is a good choice.
 type Options struct {

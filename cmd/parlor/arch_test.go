@@ -40,7 +40,7 @@ var mayImport = map[string][]string{
 	"node/pki":         {"node/fault", "storage"},
 	"node/link":        {"node/fault", "node/pki"},
 	"node/transport":   {"node/link"},
-	"node/folder":      {"node/fault", "storage", "storage/command"},
+	"node/folder":      {"node/fault", "raftfsm", "storage", "storage/command"},
 	"node/staging":     {"node/fault", "node/folder", "raftfsm", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node/stopped":     {"node/fault", "node/folder", "node/staging", "raftfsm", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node":             {"node/fault", "node/folder", "node/staging", "node/pki", "node/link", "node/transport", "raftfsm", "metric", "metric/memory", "storage", "storage/backup", "storage/keyspace", "storage/command"},

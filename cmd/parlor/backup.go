@@ -12,6 +12,7 @@ import (
 
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/fault"
+	"github.com/parlorchat/parlor/node/folder"
 	"github.com/spf13/cobra"
 )
 
@@ -79,6 +80,7 @@ func takeBackup(cmd *cobra.Command, dir, path string, o node.BackupOptions) (tak
 		done.Manifest, done.SHA256, err = node.NewAdmin(dir).Backup(cmd.Context(), cmd.OutOrStdout(), o)
 		return done, err
 	}
+	o.Onto = folder.DiskOf(filepath.Dir(path)).Device
 	err = writeWhole(cmd.Context(), path, func(ctx context.Context, w io.Writer) error {
 		done.Manifest, done.SHA256, err = node.NewAdmin(dir).Backup(ctx, w, o)
 		return err
@@ -122,15 +124,15 @@ func writeWhole(ctx context.Context, path string, write func(context.Context, io
 	if err := os.Rename(f.Name(), path); err != nil {
 		return fmt.Errorf("making %s: %w", path, err)
 	}
-	folder, err := os.Open(filepath.Dir(path))
+	above, err := os.Open(filepath.Dir(path))
 	if errors.Is(err, fs.ErrPermission) {
 		return nil // one to drop files into, whose names come to disk when they may
 	}
 	if err != nil {
 		return fmt.Errorf("making %s: %w", path, err)
 	}
-	defer func() { _ = folder.Close() }()
-	return folder.Sync()
+	defer func() { _ = above.Close() }()
+	return above.Sync()
 }
 
 func printManifest(out io.Writer, file string, m node.Manifest, sum string) {

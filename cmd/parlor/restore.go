@@ -146,7 +146,7 @@ func restoreRunning(cmd *cobra.Command, dir string, f restoreFlags) error {
 	if !f.withoutBackup {
 		tell("taking a backup of what there is now")
 		if saved, err = saveFirst(cmd, dir, f.save); err != nil {
-			return fmt.Errorf("taking a backup of what there is now (nothing was changed; --without-backup does without): %w", err)
+			return fmt.Errorf("taking a backup of what there is now (nothing was changed; --save names another place, --without-backup does without): %w", err)
 		}
 		// Now, for the node goes on if this command is ended, and a second try would save what the first has restored.
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "what there is now was saved as %s: restoring that undoes this\n", saved)

@@ -59,6 +59,8 @@ type Patient struct {
 	Password     *Password
 	Short        string // what there is too little room of for the group to take writes; "" if nothing
 	Table        uint64 // bytes that the table takes
+	// LogApart and TableApart are the folders of log and table where these are on another disk than Dir; else "".
+	LogApart, TableApart string
 	// CopiedOnWrite: the table's file is on btrfs, and lacks the attribute with which it is overwritten where it lies.
 	CopiedOnWrite bool
 }
@@ -103,11 +105,7 @@ func Examine(ctx context.Context, p Patient) []Finding {
 	if where != "" {
 		add(p.owner()...)
 		add(p.data()...)
-		add(p.fileSystem(where)...)
-		add(p.space(where))
-		if disk.Status != Fail {
-			add(fsync(where))
-		}
+		add(p.disks(where)...)
 	}
 	add(p.clock()...)
 	add(limits()...)
@@ -191,6 +189,30 @@ func (p Patient) data() []Finding {
 		return []Finding{{Check: "data", Status: Fail, Found: "the table is damaged: " + p.Damage, Advice: "keep the backups that there are; stop the node, then parlor storage repair"}}
 	}
 	return nil
+}
+
+// disks looks at that of the data folder, and at those that log and table have for themselves.
+func (p Patient) disks(where string) []Finding {
+	var withoutTable Patient // what is known of the member's room is told once
+	var out []Finding
+	if p.TableApart == "" {
+		out = p.disk(where, "")
+	} else {
+		out = append(withoutTable.disk(where, ""), p.disk(p.TableApart, ", table")...)
+	}
+	if p.LogApart != "" {
+		out = append(out, withoutTable.disk(p.LogApart, ", log")...)
+	}
+	return out
+}
+
+// disk looks at the one that a folder is on. whose is added to the names of the checks.
+func (p Patient) disk(dir, whose string) []Finding {
+	out := append(p.fileSystem(dir), p.space(dir), fsync(dir))
+	for i := range out {
+		out[i].Check += whose
+	}
+	return out
 }
 
 // fsync measures how long the disk takes to keep a small write.

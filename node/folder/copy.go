@@ -76,7 +76,7 @@ type entry struct {
 // toCopy lists what is at a path in a data folder, and below it, without the folder that it is copied to.
 func toCopy(dir, path string, to fs.FileInfo) ([]entry, error) {
 	top, _, _ := strings.Cut(path, string(filepath.Separator))
-	needed := path == "." || slices.Contains(memberFiles(), top) && filepath.Base(path) != "lost+found"
+	needed := path == "." || slices.Contains(memberFiles(), top) && filepath.Base(path) != lostAndFound
 	stat := os.Lstat
 	if needed {
 		stat = os.Stat // it may be on another disk

@@ -28,6 +28,18 @@ func TableDisk(disk func(string) Disk, dir string) func() storage.Disk {
 	}
 }
 
+// Fullest gives the disk of which the least share is free, of those that a data folder, its log and its table are on.
+func Fullest(disk func(string) Disk, dir string) Disk {
+	fullest := disk(dir)
+	for _, p := range places() {
+		d := disk(filepath.Join(dir, p.name))
+		if float64(d.Free)*float64(fullest.Total) < float64(fullest.Free)*float64(d.Total) {
+			fullest = d
+		}
+	}
+	return fullest
+}
+
 // LogSize is how many bytes the files of the log take in a data folder.
 func LogSize(dir string) (size uint64) {
 	entries, _ := os.ReadDir(filepath.Join(dir, Log)) // there may be no log yet

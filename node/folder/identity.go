@@ -78,7 +78,7 @@ const (
 
 // Inspect reads who the member of a data folder is, without taking the folder.
 // The error has the code NOTFORMED if the folder belongs to nobody yet (or
-// does not exist): Init and Join are possible.
+// does not exist): Init and Join are possible. It has DAMAGED if a disk of the member is missing.
 func Inspect(dir string) (Identity, error) {
 	id, err := ReadIdentity(dir)
 	if err != nil {
@@ -86,7 +86,7 @@ func Inspect(dir string) (Identity, error) {
 	}
 	switch id.State {
 	case StateMember:
-		return id, nil
+		return id, checkLinks(dir)
 	case StateJoining:
 		return Identity{}, fault.New(fault.NotFormed, dir+" is to be a node of a group that it has not joined yet: run parlor join again; or parlor init, for a new group")
 	case StateRestoring:

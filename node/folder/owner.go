@@ -104,6 +104,9 @@ func Strays(dir string) (owner string, files []string) {
 			if err != nil {
 				return nil // it has just gone, or is not for us to see
 			}
+			if d.Name() == lostAndFound && d.IsDir() {
+				return fs.SkipDir
+			}
 			if of, ok := ownerOf(path); ok && of != uid {
 				files = append(files, path)
 			}

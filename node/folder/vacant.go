@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +31,7 @@ func CheckVacant(dir string) error {
 }
 
 // Claim takes a folder that belongs to nobody, as Lock does, and clears it of what an
-// interrupted init, join or reset has left. Errors are those of CheckOwn, Lock and CheckVacant.
+// interrupted init, join or reset has left. Errors are those of CheckOwn, Lock, CheckVacant and CheckPlaces.
 func Claim(dir string) (io.Closer, error) {
 	if err := CheckOwn(dir); err != nil { // first: Lock would leave its file there
 		return nil, err
@@ -39,7 +40,7 @@ func Claim(dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = CheckVacant(dir); err == nil {
+	if err = cmp.Or(CheckVacant(dir), CheckPlaces(dir)); err == nil {
 		err = Clear(dir)
 	}
 	if err != nil {
@@ -52,10 +53,13 @@ func Claim(dir string) (io.Closer, error) {
 // CheckOwn refuses, with the code EXISTS, a folder of which Clear would remove what is somebody else's:
 // a member's files have everyday names, which /var, /etc and the folder of any application have too.
 // They count as a member's beside an identity, which is written before them and removed after them, or beside its data.
+// Folders for log and table do not hinder if they are empty, or have been a member's.
 func CheckOwn(dir string) error {
+	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
+	wasReset := has(LockFile) && has(AddressFile)
 	var there []string
 	for _, name := range memberFiles() {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+		if _, isPlace := placeNamed(name); has(name) && !IsEmptyPlace(dir, name) && !(isPlace && wasReset) {
 			there = append(there, name)
 		}
 	}
@@ -77,10 +81,16 @@ func holdsData(dir string) bool {
 	})
 }
 
-// Clear removes the member of a folder that CheckOwn has passed.
+// Clear removes the member of a folder that CheckOwn and CheckPlaces have passed. The folders of its log and its table stay.
 func Clear(dir string) error {
 	for _, name := range memberFiles() {
-		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+		var err error
+		if p, is := placeNamed(name); is {
+			err = p.clear(dir)
+		} else {
+			err = os.RemoveAll(filepath.Join(dir, name))
+		}
+		if err != nil {
 			return fmt.Errorf("clearing what an interrupted init or reset has left: %w", err)
 		}
 	}

@@ -31,6 +31,7 @@ func Doctor(ctx context.Context, o Options) ([]doctor.Finding, error) {
 	}
 	p := doctor.Patient{
 		Dir: o.Dir, Owner: owner, Strays: strays, CopiedOnWrite: storage.CopiedOnWrite(filepath.Join(o.Dir, folder.Table)),
+		LogApart: folder.Apart(o.Dir, folder.Log), TableApart: folder.Apart(o.Dir, folder.Table),
 		Listen: map[string]string{"HTTP": o.HTTP, "RESP": o.RESP},
 		Certificates: map[string]string{
 			"authority": filepath.Join(o.Dir, "pki", "ca.crt"),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/node/doctor"
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/node/stopped"
 	"github.com/parlorchat/parlor/storage/disktest"
 )
 
@@ -48,6 +49,12 @@ func TestDoctorReadsAsTheService(t *testing.T) {
 	if err := os.Chown(data, service, service); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.MkdirAll(filepath.Join(data, folder.Log, "lost+found"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(filepath.Join(data, folder.Log), service, service); err != nil {
+		t.Fatal(err)
+	}
 	says := func(check, status, text string) {
 		t.Helper()
 		found, err := Doctor(t.Context(), Options{
@@ -73,6 +80,7 @@ func TestDoctorReadsAsTheService(t *testing.T) {
 	set(password, service, 0o640)
 	says("certificate HTTP", doctor.Warn, "valid to") // for an hour
 	says("password RESP", doctor.OK, "can be read")
+	says("files", doctor.OK, "") // lost+found is root's
 
 	// A folder on the way counts, too.
 	set(filepath.Dir(f.key), 0, 0o700)
@@ -106,4 +114,32 @@ func TestANodeOnBtrfsWritesInPlaceAndTheDoctorSeesWhenItDoesNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	says(o, doctor.Warn)
+}
+
+func TestLogAndTableOnDisksOfTheirOwnAreExaminedAndOutlastAReset(t *testing.T) {
+	dir := t.TempDir()
+	log := filepath.Join(dir, folder.Log)
+	disktest.Mount(t, "ext4", 256<<20, log)
+	disktest.Mount(t, "ext4", 256<<20, filepath.Join(dir, folder.Table))
+	o := formedIn(t, dir)
+	if out, err := exec.Command("mount", "-o", "remount,nobarrier", log).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	found, err := Doctor(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for check, status := range map[string]string{"file system, log": doctor.Fail, "file system, table": doctor.OK, "disk space, table": doctor.OK} {
+		if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Check == check && f.Status == status }) {
+			t.Errorf("%s is not %s: %+v", check, status, found)
+		}
+	}
+
+	if _, err := stopped.Reset(dir); err != nil {
+		t.Fatal(err)
+	}
+	if left, _ := filepath.Glob(filepath.Join(dir, "*", "*")); len(left) > 0 {
+		t.Errorf("the reset has left %v", left)
+	}
+	formedIn(t, dir)
 }

@@ -28,7 +28,7 @@ type Table struct {
 	Manifest backup.Manifest
 }
 
-// Open makes an empty table of a group in a folder beside a member's.
+// Open makes an empty table of a group in a new folder below parent. For a member that is its table's, whose disk is meant for as much.
 func Open(parent, clusterID string) (*Table, error) {
 	dir, err := os.MkdirTemp(parent, Pattern)
 	if err != nil {
@@ -129,8 +129,12 @@ func (s *Table) Remove() {
 	}
 }
 
-// Reap removes what an interrupted restore has left in a data folder.
+// Reap removes what an interrupted restore has left in a data folder, and in that of its table.
 func Reap(dir string) error {
+	return errors.Join(reap(dir), reap(filepath.Join(dir, folder.Table)))
+}
+
+func reap(dir string) error {
 	left, err := fs.Glob(os.DirFS(dir), Pattern) // dir is no pattern
 	if err != nil {
 		return err

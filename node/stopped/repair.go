@@ -32,7 +32,7 @@ func RepairStorage(dir string, backup io.Reader, progress func(rows int64)) (r R
 		if backup == nil {
 			return r.repair(dir, nil, progress)
 		}
-		_, _, err := readBackup(backup, dir, func(spare storage.Reader, _ storage.State) error { return r.repair(dir, spare, progress) })
+		_, _, err := readBackup(backup, filepath.Join(dir, folder.Table), func(spare storage.Reader, _ storage.State) error { return r.repair(dir, spare, progress) })
 		return err
 	})
 	return r, err

@@ -18,7 +18,7 @@ import (
 // it served at, and backups in it, stay. It gives who the member was, as far
 // as that can be read. If it is interrupted, the folder belongs to nobody
 // already, and Reset can be called again. The error has the code NOTFORMED if
-// there is nothing to remove, EXISTS if it may be somebody else's, LOCKED if the member runs.
+// there is nothing to remove, EXISTS if it may be somebody else's, LOCKED if the member runs, DAMAGED if one of its disks is missing.
 func Reset(dir string) (folder.Identity, error) {
 	found := false
 	for _, name := range []string{folder.IdentityFile, folder.Log, folder.Table, folder.Certificates} {
@@ -26,7 +26,7 @@ func Reset(dir string) (folder.Identity, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return folder.Identity{}, fmt.Errorf("looking into the data folder: %w", err)
 		}
-		found = found || err == nil
+		found = found || err == nil && !folder.IsEmptyPlace(dir, name)
 	}
 	if !found {
 		return folder.Identity{}, fault.New(fault.NotFormed, dir+" belongs to no member: there is nothing to reset")
@@ -39,6 +39,9 @@ func Reset(dir string) (folder.Identity, error) {
 		return folder.Identity{}, err
 	}
 	defer lock.Close()
+	if err := folder.CheckPlaces(dir); err != nil {
+		return folder.Identity{}, err
+	}
 	id, err := folder.ReadIdentity(dir)
 	left := id
 	if err != nil {

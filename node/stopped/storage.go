@@ -82,7 +82,7 @@ func statStorage(dir string, id folder.Identity) (s StorageStats, err error) {
 	}
 	s = StorageStats{
 		NodeID: id.NodeID, ClusterID: f.ClusterID, Index: f.State.Index, StateHash: f.State.Hash.String(),
-		TableBytes: f.FileBytes, FreeBytes: f.FreeBytes, PageSize: f.PageSize, Unfinished: f.Unfinished, Disk: folder.DiskOf(dir),
+		TableBytes: f.FileBytes, FreeBytes: f.FreeBytes, PageSize: f.PageSize, Unfinished: f.Unfinished, Disk: folder.Fullest(folder.DiskOf, dir),
 		LogBytes: int64(folder.LogSize(dir)),
 	}
 	v, err := openLogView(dir)
@@ -192,12 +192,13 @@ func CompactStorage(dir string, progress func(rows int64)) (c Compacted, err err
 
 // roomForCopy fails unless the table's file can be written anew beside itself.
 func roomForCopy(dir string) error {
-	s, err := storage.Inspect(filepath.Join(dir, folder.Table))
+	table := filepath.Join(dir, folder.Table)
+	s, err := storage.Inspect(table)
 	if err != nil {
 		return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
 	}
-	if free := folder.DiskOf(dir).Free; free > 0 && uint64(s.FileBytes-s.FreeBytes) > free {
-		return fault.New(fault.NoSpace, fmt.Sprintf("the new file takes up to %d bytes, the disk of %s has %d left", s.FileBytes-s.FreeBytes, dir, free))
+	if free := folder.DiskOf(table).Free; free > 0 && uint64(s.FileBytes-s.FreeBytes) > free {
+		return fault.New(fault.NoSpace, fmt.Sprintf("the new file takes some %d bytes, the disk of %s has %d left", s.FileBytes-s.FreeBytes, table, free))
 	}
 	return nil
 }

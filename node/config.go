@@ -140,7 +140,7 @@ type Timing struct {
 	Stable    time.Duration // how long a new member must keep up to get a vote; default 3 s
 	Housekeep time.Duration // between looks at checkpoint and membership; default 500 ms
 	Handover  time.Duration // longest wait for another leader when closing; default 2 s
-	Watchdog  time.Duration // a log append that takes longer ends the process; default 5 s
+	Watchdog  time.Duration // a log append that takes longer ends the process (see patienceAlone); default 5 s
 	CertLife  time.Duration // of a member's certificate, which is renewed after two thirds of it; default 90 days
 	Reconnect time.Duration // longest life of a connection between members; default 1 h
 	Compare   time.Duration // between comparisons of the members' states; default 2 s
@@ -161,11 +161,7 @@ func (o Options) withDefaults() Options {
 		o.Metrics = metrics.NewSet()
 	}
 	if o.Fatal == nil {
-		log := o.Log
-		o.Fatal = func(reason error) {
-			log.Error("stopping at once, the data is as of the last acknowledged write", "reason", withRoom(o.Dir, reason))
-			os.Exit(1)
-		}
+		o.Fatal = endProcess(o.Log, o.Dir)
 	}
 	if o.wall == nil {
 		o.wall = time.Now

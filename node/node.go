@@ -303,7 +303,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.background(func() { n.watchingRoom(n.ctx) })
 	n.background(func() { n.watchingFiles(n.ctx) })
 	n.background(func() { n.watchingReach(n.ctx) })
-	n.background(func() { n.wal.guard(n.ctx, n.opt.Timing.Watchdog, n.opt.Fatal) })
+	n.background(func() { n.wal.guard(n.ctx, n.opt.Timing.Watchdog, n.onlyVoter, n.opt.Fatal) })
 	n.RunAsLeader(n.tick)
 	n.RunAsLeader(n.governing)
 	n.RunAsLeader(n.rotating)

@@ -358,6 +358,9 @@ func (l Limits) budget(disk, memory uint64) Limits {
 
 // withRoom says what to do, if an error is that a disk is full.
 func withRoom(dir string, err error) error {
+	if !errors.Is(err, syscall.EDQUOT) && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, wal.ErrSealed) {
+		return err // without asking a disk that may hang
+	}
 	// A log that had no room for another file says of the one before that it is sealed.
 	d := folder.DiskOf(filepath.Join(dir, folder.Log))
 	noInode := d.Files > 0 && d.FreeFiles == 0

@@ -110,10 +110,14 @@ func (l *watchedLog) entrySize() uint64 {
 	return l.bytes.Load()/max(l.entries.Load(), 1) + 64
 }
 
-// guard calls fatal when one append takes longer than limit. It counts its own
+// patienceAlone is how many times as long a member waits for its disk if it is the only voter. Nobody could take its
+// place, and a snapshot of the machine or another path to the storage may take half a minute.
+const patienceAlone = 12
+
+// guard calls fatal when one append takes longer than limit, or patienceAlone times that. It counts its own
 // looks rather than the time, so that a process that was stopped and goes on
 // is not mistaken for a hanging disk.
-func (l *watchedLog) guard(ctx context.Context, limit time.Duration, fatal func(error)) {
+func (l *watchedLog) guard(ctx context.Context, limit time.Duration, alone func() bool, fatal func(error)) {
 	const looks = 10
 	every := time.NewTicker(limit / looks)
 	defer every.Stop()
@@ -129,10 +133,10 @@ func (l *watchedLog) guard(ctx context.Context, limit time.Duration, fatal func(
 			last, same = now, 0
 			continue
 		}
-		if same++; same >= looks {
+		if same++; same >= looks*patienceAlone || same >= looks && !alone() {
 			stacks := make([]byte, 4<<20)
 			stacks = stacks[:runtime.Stack(stacks, true)]
-			fatal(fmt.Errorf("the disk hangs: appending to the log takes more than %v\n%s", limit, stacks))
+			fatal(fmt.Errorf("the disk hangs: appending to the log takes more than %v\n%s", limit/looks*time.Duration(same), stacks))
 			return
 		}
 	}

@@ -20,13 +20,13 @@ func (l slowLog) StoreLogs(logs []*raft.Log) error {
 	return l.InmemStore.StoreLogs(logs)
 }
 
-func TestAHangingDiskEndsTheProcess(t *testing.T) {
+func TestAHangingDiskEndsEvenTheOnlyVoter(t *testing.T) {
 	hang := make(chan struct{})
 	l := &watchedLog{LogStore: slowLog{raft.NewInmemStore(), hang}, observed: func(float64) {}}
 	ended := make(chan error, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	go l.guard(ctx, 50*time.Millisecond, func(err error) { ended <- err })
+	go l.guard(ctx, 50*time.Millisecond, func() bool { return true }, func(err error) { ended <- err })
 	stored := make(chan error)
 	go func() { stored <- l.StoreLog(&raft.Log{Index: 1, Term: 1}) }()
 	if err := <-ended; err == nil || errors.Is(err, context.Canceled) {
@@ -46,7 +46,7 @@ func TestTheWatchdogLeavesAWorkingDiskAlone(t *testing.T) {
 	looked := make(chan struct{})
 	go func() {
 		defer close(looked)
-		l.guard(ctx, time.Second, func(err error) { t.Errorf("ended: %v", err) })
+		l.guard(ctx, time.Second, func() bool { return false }, func(err error) { t.Errorf("ended: %v", err) })
 	}()
 	for i := uint64(1); i <= 20_000; i++ {
 		if err := l.StoreLog(&raft.Log{Index: i, Term: 1, Data: []byte("0123456789")}); err != nil {

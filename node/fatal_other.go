@@ -1,0 +1,6 @@
+//go:build !linux
+
+package node
+
+// dropSockets leaves them to the exit.
+func dropSockets() {}

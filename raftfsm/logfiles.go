@@ -168,7 +168,10 @@ func (l *LogFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
 
 // Create implements types.VFS.
 func (l *LogFiles) Create(dir, name string, size uint64) (_ types.WritableFile, err error) {
-	defer func() { l.opened(dir, name, err) }()
+	defer func() {
+		_ = os.Chmod(filepath.Join(dir, name), 0o600) // raft-wal lets all read it, and the folder may be the top of a disk
+		l.opened(dir, name, err)
+	}()
 	if f, err := l.takeSpare(name, size); f != nil || err != nil {
 		return f, err
 	}
@@ -414,7 +417,7 @@ func (l *LogFiles) makeSpare(used string) error {
 			return err
 		}
 	}
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -236,7 +237,8 @@ func TestSpareFilesThatAreLeftAreNotUsed(t *testing.T) {
 			t.Errorf("%s is still there", name)
 		}
 	}
-	f, err := files.Create(dir, "00000000000000000001-0000000000000001.wal", size)
+	const name = "00000000000000000001-0000000000000001.wal"
+	f, err := files.Create(dir, name, size)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,6 +246,9 @@ func TestSpareFilesThatAreLeftAreNotUsed(t *testing.T) {
 	content := make([]byte, size)
 	if _, err := f.ReadAt(content, 0); err != nil || len(bytes.Trim(content, "\x00")) > 0 {
 		t.Errorf("the log's new file is not empty: %v", err)
+	}
+	if info, err := os.Stat(filepath.Join(dir, name)); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("others may read the log: %v, %v", info, err)
 	}
 }
 

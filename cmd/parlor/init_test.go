@@ -24,6 +24,14 @@ func TestLinksForPeople(t *testing.T) {
 	}
 }
 
+func TestTheHintForRedisCLIReachesTheNode(t *testing.T) {
+	for addr, want := range map[string]string{"127.0.0.1:6380": "-p 6380", "[::]:6380": "-p 6380", "10.0.0.1:6380": "-h 10.0.0.1 -p 6380", "[::1]:1": "-h ::1 -p 1"} {
+		if got := redisCLI(addr, true); got != "redis-cli --tls "+want {
+			t.Errorf("at %s: %s", addr, got)
+		}
+	}
+}
+
 // TestNextAfterInit: nobody is sent to an address that he cannot reach.
 func TestNextAfterInit(t *testing.T) {
 	for cluster, warned := range map[string]bool{"127.0.0.1:7400": true, "localhost:7400": true, "[::1]:7400": true, "10.0.0.1:7400": false, "node1:7400": false} {

@@ -266,13 +266,21 @@ func runServe(cmd *cobra.Command, o server.Options, f serveFlags) error {
 		if setupToken != "" {
 			_, _ = fmt.Fprintf(out, "set up    %s/console/#setup=%s      (%s)\n", base, setupToken, setupNote(o.PublicURL, httpAddr))
 		}
-		overTLS := ""
-		if o.RESPCert != "" {
-			overTLS = "--tls "
-		}
-		_, _ = fmt.Fprintf(out, "redis     redis-cli %s-p %s\n", overTLS, port(respAddr))
+		_, _ = fmt.Fprintf(out, "redis     %s\n", redisCLI(respAddr, o.RESPCert != ""))
 	}
 	return server.Run(ctx, o)
+}
+
+// redisCLI is the command with which somebody on this machine reaches the address that a node listens on.
+func redisCLI(addr string, overTLS bool) string {
+	line := "redis-cli"
+	if overTLS {
+		line += " --tls"
+	}
+	if at, err := netip.ParseAddrPort(addr); err == nil && !at.Addr().IsUnspecified() && at.Addr().String() != "127.0.0.1" {
+		line += " -h " + at.Addr().String()
+	}
+	return line + " -p " + port(addr)
 }
 
 // formAlone forms a group of one in a data folder that belongs to nobody, if that

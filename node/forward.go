@@ -114,13 +114,14 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	defer cancel(nil)
 	defer life.WhenOver(ctx, cancel)()
 	defer func() {
-		if cause := context.Cause(ctx); errors.Is(cause, link.ErrOld) {
+		if cause := context.Cause(ctx); errors.Is(cause, link.ErrOld) || errors.Is(cause, link.ErrLost) {
 			err = cause
 		}
 	}()
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
+	go link.WatchLoss(ctx, conn, cancel)
 	go func() {
 		// The leader never writes: this returns when it hangs up.
 		_, err := io.Copy(io.Discard, conn)

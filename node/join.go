@@ -201,7 +201,7 @@ func askToJoin(ctx context.Context, server string, t token, req joinRequest) (jo
 		return joinAnswer{}, e
 	}
 	if err != nil {
-		return joinAnswer{}, fault.New(fault.Unreachable, "no member answers at "+server+": "+err.Error())
+		return joinAnswer{}, fault.New(fault.Unreachable, "no member answers at "+server+": "+link.WithHandshakeHint(err).Error())
 	}
 	defer conn.Close()
 	if err := req.checkReachable(conn.LocalAddr(), conn.RemoteAddr()); err != nil {

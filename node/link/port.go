@@ -237,7 +237,15 @@ func Dial(ctx context.Context, g *Guard, proto, nodeID, addr string) (*tls.Conn,
 	}
 	if err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("connecting to %s: %w", addr, err)
+		return nil, fmt.Errorf("connecting to %s: %w", addr, WithHandshakeHint(err))
 	}
 	return secure, nil
+}
+
+// WithHandshakeHint says where to look, if an error of dialling is that the handshake has taken too long.
+func WithHandshakeHint(err error) error {
+	if _, unconnected := errors.AsType[*net.OpError](err); unconnected || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("it takes the connection, but no handshake comes about: the node there stands still, or large packets are lost on the way (MTU): %w", err)
 }

@@ -2,6 +2,7 @@ package link
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
@@ -110,5 +111,25 @@ func TestAHostThatIsRefusedIsNamedOnce(t *testing.T) {
 	}
 	if len(p.told) != toldHosts {
 		t.Errorf("%d hosts are remembered", len(p.told))
+	}
+}
+
+func TestAHandshakeThatDoesNotEndIsToldFromAMachineThatDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	ln, err := Listen("127.0.0.1:0")
+	must(t, err)
+	defer ln.Close()
+	silent, err := net.Dial("tcp", ln.Addr().String()) // nobody accepts
+	must(t, err)
+	defer silent.Close()
+	over, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	err = tls.Client(silent, &tls.Config{ServerName: "any"}).HandshakeContext(over)
+	if hinted := WithHandshakeHint(err); !strings.Contains(hinted.Error(), "MTU") {
+		t.Errorf("of a handshake: %v", hinted)
+	}
+	_, err = new(tls.Dialer).DialContext(over, "tcp", ln.Addr().String())
+	if hinted := WithHandshakeHint(err); err == nil || hinted != err {
+		t.Errorf("of a connection: %v", hinted)
 	}
 }

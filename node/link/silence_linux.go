@@ -12,6 +12,13 @@ import (
 // for a time what was sent to it. Linux itself goes on trying for a quarter of an
 // hour.
 func boundSilence(conn net.Conn, limit time.Duration) error {
+	return control(conn, func(fd int) error {
+		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
+	})
+}
+
+// control calls do with the descriptor of a connection, if it has one.
+func control(conn net.Conn, do func(fd int) error) error {
 	c, ok := conn.(syscall.Conn)
 	if !ok {
 		return nil // no socket: there is no other machine
@@ -21,11 +28,20 @@ func boundSilence(conn net.Conn, limit time.Duration) error {
 		return err
 	}
 	var failed error
-	err = raw.Control(func(fd uintptr) {
-		failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
-	})
-	if err != nil {
+	if err := raw.Control(func(fd uintptr) { failed = do(int(fd)) }); err != nil {
 		return err
 	}
 	return failed
+}
+
+// unanswered says whether what was last sent has been repeated three times, which takes 1.4 s on a local network,
+// without any word from the other machine. One whose program does not read says so, and is not meant.
+func unanswered(conn net.Conn) bool {
+	const repeats, silentMS = 3, 1000
+	var info *unix.TCPInfo
+	err := control(conn, func(fd int) (err error) {
+		info, err = unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		return err
+	})
+	return err == nil && info != nil && info.Retransmits >= repeats && info.Last_ack_recv >= silentMS
 }

@@ -55,7 +55,7 @@ func (m mount) judge(f *Finding, ext4 string) {
 		f.Status, f.Advice = Warn, "this is a container's own layer, which goes away with the container: mount a volume for the data folder"
 	case has("nobarrier"), has("barrier=0"):
 		f.Status, f.Advice = Fail, "mount it without nobarrier: a power cut would corrupt the data"
-	case has("ro"):
+	case has("ro"), has("emergency_ro"), has("shutdown"): // from Linux 6.15 on, an ext4 that has failed goes on saying rw
 		f.Status, f.Advice = Fail, "it is mounted read-only: the disk may be broken, look at dmesg"
 	case has("data=writeback"):
 		f.Status, f.Advice = Warn, "mount it with data=ordered, the default"

@@ -11,6 +11,7 @@ func TestMountsAreJudged(t *testing.T) {
 		"36 35 98:0 / /var/lib rw,noatime - ext4 /dev/sda1 rw,data=writeback":              {"", Warn},
 		"36 35 98:0 / /var/lib rw,noatime - ext4 /dev/sda1 rw":                             {"rw\nfast_commit\n", Warn},
 		"36 35 98:0 / /var/lib ro,noatime - ext4 /dev/sda1 rw":                             {"", Fail},
+		"36 35 98:0 / /var/lib rw,noatime - ext4 /dev/sda1 rw,emergency_ro":                {"", Fail},
 		"36 35 98:0 / /var/lib rw master:2 propagate_from:1 - nfs4 host:/x rw,vers=4.2":    {"", Fail},
 		"36 35 98:0 / /var/lib rw - tmpfs tmpfs rw,size=1g":                                {"", Fail},
 		"36 35 98:0 / /var/lib rw - fuse.sshfs host:/x rw":                                 {"", Warn},

@@ -12,6 +12,7 @@ type Error = command.Error
 // added, never changed.
 const (
 	Locked       = "LOCKED"       // another process uses the data folder
+	ReadOnly     = "READONLY"     // the data folder is on a disk that takes no writes
 	NotOwner     = "NOTOWNER"     // the data folder belongs to another user
 	Formed       = "FORMED"       // the data folder already belongs to a member
 	NotFormed    = "NOTFORMED"    // the data folder belongs to no member yet

@@ -35,6 +35,9 @@ func Lock(dir string) (io.Closer, error) {
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, fault.New(fault.Locked, "another process uses the data folder "+dir+": stop it, or give another folder")
 	}
+	if errors.Is(err, syscall.EROFS) {
+		return nil, fault.New(fault.ReadOnly, dir+" is read-only: if it was not mounted so, dmesg says why, and under systemd it has to be in ReadWritePaths=. To look into it, copy it to another disk (cp -aL --sparse=always)")
+	}
 	return nil, WithOwner(dir, fmt.Errorf("locking the data folder: %w", err))
 }
 

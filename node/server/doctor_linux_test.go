@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/node/doctor"
+	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/node/stopped"
 	"github.com/parlorchat/parlor/storage/disktest"
@@ -114,6 +115,18 @@ func TestANodeOnBtrfsWritesInPlaceAndTheDoctorSeesWhenItDoesNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	says(o, doctor.Warn)
+}
+
+func TestANodeOnADiskThatHasFailedSaysSo(t *testing.T) {
+	dir := t.TempDir()
+	disktest.Mount(t, "ext4", 256<<20, dir)
+	o := formedIn(t, dir)
+	if out, err := exec.Command("mount", "-o", "remount,abort", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if err := Run(t.Context(), o); err == nil || !strings.HasPrefix(err.Error(), fault.ReadOnly) {
+		t.Errorf("a start says %v", err)
+	}
 }
 
 func TestLogAndTableOnDisksOfTheirOwnAreExaminedAndOutlastAReset(t *testing.T) {

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -71,11 +74,33 @@ func fillFlags(cmd *cobra.Command, lookup func(string) (string, bool)) (settings
 			return
 		}
 		f.Changed = true
+		firstErr = cmd.Flags().SetAnnotation(f.Name, notTyped, nil)
 	})
 	if firstErr != nil {
 		return s, firstErr
 	}
-	return s, checkDataDir(file, cmd)
+	return s, cmp.Or(s.checkTildes(cmd), checkDataDir(file, cmd))
+}
+
+// notTyped marks a flag whose value is of the environment or the file.
+const notTyped = "not-typed"
+
+// typed says whether a flag is on the command line itself, for one that also says what is to be done.
+func typed(cmd *cobra.Command, name string) bool {
+	f := cmd.Flags().Lookup(name)
+	_, filled := f.Annotations[notTyped]
+	return f.Changed && !filled
+}
+
+// checkTildes refuses a path that was meant to be in a home folder and has come by no shell. It
+// would make a folder named ~, whose removal has cost many their home.
+func (s settings) checkTildes(cmd *cobra.Command) error {
+	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
+		if value := cmd.Flags().Lookup(name).Value.String(); value == "~" || strings.HasPrefix(value, "~/") {
+			return wrongUsef("%s: only a shell knows what ~ stands for: write the whole path", s.origins[name].where)
+		}
+	}
+	return nil
 }
 
 // checkDataDir refuses a file that was found in a data folder and names

@@ -53,7 +53,7 @@ With - it comes from standard input, for a pipe.`,
 			_, err := folder.Inspect(o.Dir)
 			var notFormed *fault.Error
 			if errors.As(err, &notFormed) && notFormed.Code == fault.NotFormed {
-				if f.yes || !cmd.Flags().Changed("cluster") {
+				if f.yes || !typed(cmd, "cluster") {
 					return &wrongUse{&fault.Error{Code: fault.NotFormed, Message: fmt.Sprintf(
 						"there is no node in %[1]s to put back: give the data folder of one that runs; or make a new group there with the state of the backup: parlor restore %[2]s --data-dir %[1]s --cluster HOST:PORT (its own address, and no --yes)",
 						o.Dir, f.file)}}

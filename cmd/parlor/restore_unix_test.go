@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -51,5 +52,47 @@ func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
 	}
 	if err := <-fed; err != nil {
 		t.Fatal(err)
+	}
+}
+
+// What they put into the folder for temporary files has everything that the group knows.
+func TestToolsThatAreEndedLeaveNoCopies(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 1, nil)
+	m := g.members[0]
+	client := redis.NewClient(&redis.Options{Addr: m.resp})
+	defer func() { _ = client.Close() }()
+	if err := client.Set(t.Context(), "more than a pipe holds", strings.Repeat("v", 2<<20), 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	backup, err := parlor(t.Context(), "backup", "-", "--data-dir", m.dataDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.terminate(t)
+	program, err := m.executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"snapshot", "verify", "-"}, {"log", "dump", "--full", "--data-dir", m.dataDir}} {
+		tmp := t.TempDir()
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
+		in, _ := cmd.StdinPipe()
+		out, _ := cmd.StdoutPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if args[0] == "snapshot" {
+			_, err = in.Write(backup[:len(backup)-1])
+		} else {
+			_, err = out.Read(make([]byte, 1))
+		}
+		if err = errors.Join(err, cmd.Process.Signal(syscall.SIGTERM)); err != nil || cmd.Wait() == nil {
+			t.Fatalf("%v was not ended in the middle: %v", args, err)
+		}
+		if left, _ := os.ReadDir(tmp); len(left) > 0 {
+			t.Errorf("%v has left %v", args, left)
+		}
 	}
 }

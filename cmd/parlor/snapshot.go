@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -81,16 +83,37 @@ manifest. A backup that passes can be restored.`,
 		Args: oneArgument(snapshotArgument),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out := cmd.OutOrStdout()
-			return look(out, args[0], asJSON, true, func(file *os.File, seen *seenBackup) (err error) {
-				seen.Contents = new(stopped.Contents)
-				seen.Manifest, seen.SHA256, *seen.Contents, err = stopped.VerifyBackup(file, tmp)
-				return err
+			return look(out, args[0], asJSON, true, func(file *os.File, seen *seenBackup) error {
+				return inScratchFolder(cmd.Context(), tmp, func(scratch string) (err error) {
+					seen.Contents = new(stopped.Contents)
+					seen.Manifest, seen.SHA256, *seen.Contents, err = stopped.VerifyBackup(file, scratch)
+					return err
+				})
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	cmd.Flags().StringVar(&tmp, "tmp", os.TempDir(), "folder with room for the backup's table")
 	return cmd
+}
+
+// inScratchFolder gives work a new folder below tmp, and removes that afterwards, or as soon as somebody ends
+// the command: work cannot be stopped, and is left to the exit then.
+func inScratchFolder(ctx context.Context, tmp string, work func(scratch string) error) error {
+	ctx, stop := untilSignal(ctx)
+	defer stop()
+	scratch, err := os.MkdirTemp(tmp, "parlor-verify-")
+	if err != nil {
+		return fmt.Errorf("making room for the backup (--tmp names another place): %w", err)
+	}
+	done := make(chan error, 1)
+	go func() { done <- work(scratch) }()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = fmt.Errorf("the backup was not checked: %w", context.Cause(ctx))
+	}
+	return errors.Join(err, os.RemoveAll(scratch))
 }
 
 func isFolder(path string) bool {

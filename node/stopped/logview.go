@@ -90,6 +90,8 @@ func openLogView(dir string) (_ *logView, err error) {
 	if v.WAL, err = wal.Open(v.dir, wal.WithLogger(hclog.NewNullLogger())); err != nil {
 		return nil, err
 	}
+	// All files are open now. Close is not come to if the process is ended, as by a pipe into head.
+	_ = os.RemoveAll(v.dir)
 	if v.first, err = v.FirstIndex(); err != nil {
 		return nil, err
 	}
@@ -119,7 +121,7 @@ func (v *logView) misfits(at storage.Meta) (found []string) {
 	return found
 }
 
-// Close takes the copies away.
+// Close takes the copies away, on a system that does not do so while they are open.
 func (v *logView) Close() error {
 	var err error
 	if v.WAL != nil {

@@ -18,7 +18,7 @@ const mostDepth = 64
 
 // soundNode gives the node at a page, if its head agrees with what is in it.
 func (t *tree) soundNode(page uint64) (n node, err error) {
-	ok := page < uint64(len(t.mapped)) && int64(page)*t.pageSize < int64(len(t.mapped))
+	ok := page < uint64(int64(len(t.mapped))/t.pageSize)
 	if ok {
 		n, ok = nodeAt(t.mapped, int64(page)*t.pageSize, t.pageSize)
 	}

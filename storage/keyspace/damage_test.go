@@ -87,6 +87,21 @@ func TestVerifyFindsGarbageWithoutAWholeName(t *testing.T) {
 	}
 }
 
+func TestVerifyFindsRowsOfAnotherTypeThanTheirKeys(t *testing.T) {
+	s := variety(t)
+	s.Rows.Collect()
+	var member []byte
+	s.Rows.Ascend(b("e"), b("f"), func(k, _ []byte) bool { member = bytes.Clone(k); return false })
+	for _, kind := range b("hfzxlb") {
+		s.Rows.Mark()
+		s.Rows.Set(append([]byte{kind}, member[1:]...), nil)
+		if err := s.Verify(); err == nil || !strings.Contains(err.Error(), "belongs to no key") {
+			t.Errorf("a set has a row %q: %v", kind, err)
+		}
+		s.Rows.Rollback()
+	}
+}
+
 // Whatever row is lost, has another value, or stands under another key as well.
 func TestVerifyAndAuditMissNoRow(t *testing.T) {
 	long.Test(t)

@@ -17,7 +17,7 @@ import (
 //
 // It is made for tables that are larger than memory: rows are read in order, and once. An
 // index is compared by its sum with that of the rows which it ought to have; they are looked
-// up only if the sums differ, to tell which is wrong. It takes 8 bytes of memory for each key that has rows of its own.
+// up only if the sums differ, to tell which is wrong. It takes 16 bytes of memory for each key that has rows of its own.
 func Verify(rows storage.Reader, hash storage.Hash) error {
 	v := verifier{rows: rows}
 	if v.table(hash); v.awaited != (storage.Hash{}) {
@@ -34,14 +34,15 @@ type verifier struct {
 	looksUp bool         // for each row that an index ought to have
 	awaited storage.Hash // the sum of these rows, less that of those which were met
 	total   storage.Hash
-	rooms   [][]byte       // their numbers
-	times   map[byte]int64 // of a room: rows that the indexes of times must have
-	owned   []uint64       // objects that keys have
-	doomed  []uint64       // objects of rooms that were left
+	rooms   [][]byte          // their numbers
+	times   map[byte]int64    // of a room: rows that the indexes of times must have
+	owned   map[Type][]uint64 // objects that keys have
+	doomed  []uint64          // objects of rooms that were left
 	errs    []error
 }
 
 func (v *verifier) table(hash storage.Hash) {
+	v.owned = map[Type][]uint64{}
 	for slot := range storage.RoomCount {
 		v.room(slot)
 	}
@@ -155,7 +156,7 @@ func (v *verifier) contents(o *object) {
 		v.body(o)
 		return
 	}
-	v.owned = append(v.owned, o.id)
+	v.owned[o.typ] = append(v.owned[o.typ], o.id)
 	v.apart(o)
 }
 
@@ -414,19 +415,30 @@ func (v *verifier) strays() {
 
 // orphans looks for rows that belong to no key and are not garbage.
 func (v *verifier) orphans() {
-	slices.Sort(v.owned)
 	slices.Sort(v.doomed)
-	for i := 1; i < len(v.owned); i++ {
-		if v.owned[i] == v.owned[i-1] {
-			v.fail("two keys have the rows of object %d", v.owned[i])
+	var all []uint64
+	for _, objects := range v.owned {
+		slices.Sort(objects)
+		all = append(all, objects...)
+	}
+	slices.Sort(all)
+	for i := 1; i < len(all); i++ {
+		if all[i] == all[i-1] {
+			v.fail("two keys have the rows of object %d", all[i])
 		}
 	}
 	for _, first := range kindsOfObjects() {
+		var owners []uint64 // a key of another type has not looked at such rows
+		for typ, objects := range v.owned {
+			if slices.Contains(rowsOf(typ), first) {
+				owners = objects
+			}
+		}
 		v.unclaimed(first, "belongs to no key", func(k []byte) []byte {
 			if len(k) < 9 {
 				return nil
 			}
-			if !among(v.owned, k) && !among(v.doomed, k) {
+			if !among(owners, k) && !among(v.doomed, k) {
 				if _, ok := v.rows.Get(append([]byte{rowGarbage}, k[1:9]...)); !ok {
 					return nil
 				}
@@ -437,7 +449,7 @@ func (v *verifier) orphans() {
 	v.rows.Ascend([]byte{rowGarbage}, []byte{rowGarbage + 1}, func(k, _ []byte) bool {
 		if len(k) != 9 {
 			v.fail("row %q names no object", k)
-		} else if among(v.owned, k) {
+		} else if among(all, k) {
 			v.fail("row %q marks the rows of a key as garbage", k)
 		}
 		return true

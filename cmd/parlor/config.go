@@ -93,7 +93,7 @@ func typed(cmd *cobra.Command, name string) bool {
 }
 
 // checkTildes refuses a path that was meant to be in a home folder and has come by no shell. It
-// would make a folder named ~, whose removal has cost many their home.
+// would make a folder named ~, and who removes that by its name removes his home.
 func (s settings) checkTildes(cmd *cobra.Command) error {
 	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
 		if value := cmd.Flags().Lookup(name).Value.String(); value == "~" || strings.HasPrefix(value, "~/") {

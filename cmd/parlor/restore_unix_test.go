@@ -14,9 +14,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The operator must not take it that nothing has happened, and needs to know where the state before is.
-func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
-	t.Parallel()
+// startWithLongBackup starts a node whose log and backup are more than a pipe holds.
+func startWithLongBackup(t *testing.T) (*localGroup, []byte) {
+	t.Helper()
 	g := startGroup(t, 1, demoSite())
 	m := g.members[0]
 	client := redis.NewClient(&redis.Options{Addr: m.resp})
@@ -28,6 +28,14 @@ func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return g, backup
+}
+
+// The operator must not take it that nothing has happened, and needs to know where the state before is.
+func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
+	t.Parallel()
+	g, backup := startWithLongBackup(t)
+	m := g.members[0]
 
 	// A pipe lets the node die just before the end of the backup.
 	file := filepath.Join(g.dir, "noon.parlor")
@@ -44,7 +52,7 @@ func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
 		fed <- err
 	}()
 	before := filepath.Join(g.dir, "before.parlor")
-	_, err = parlor(t.Context(), "restore", file, "--data-dir", m.dataDir, "--yes", "--save", before)
+	_, err := parlor(t.Context(), "restore", file, "--data-dir", m.dataDir, "--yes", "--save", before)
 	for _, want := range []string{"was saved as " + before, "parlor: UNKNOWN ", "may have either state"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("the operator is not told %q: %v", want, err)
@@ -58,17 +66,8 @@ func TestANodeDiesWhileAnOperatorRestores(t *testing.T) {
 // What they put into the folder for temporary files has everything that the group knows.
 func TestToolsThatAreEndedLeaveNoCopies(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 1, nil)
+	g, backup := startWithLongBackup(t)
 	m := g.members[0]
-	client := redis.NewClient(&redis.Options{Addr: m.resp})
-	defer func() { _ = client.Close() }()
-	if err := client.Set(t.Context(), "more than a pipe holds", strings.Repeat("v", 2<<20), 0).Err(); err != nil {
-		t.Fatal(err)
-	}
-	backup, err := parlor(t.Context(), "backup", "-", "--data-dir", m.dataDir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	m.terminate(t)
 	program, err := m.executable()
 	if err != nil {

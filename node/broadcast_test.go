@@ -124,7 +124,7 @@ func TestABroadcastOutlivesItsConnection(t *testing.T) {
 	g.members[1].OnBroadcast("news", ear.take)
 	tells, other := g.members[0], g.members[1].NodeID()
 	ours, theirs := net.Pipe()
-	breaks := newCallConn(ours, tells.guard.Lifespan(), deadAfter)
+	breaks := newCallConn(ours, tells.guard.Lifespan(""), deadAfter)
 	go breaks.read()
 	go func() {
 		_, _ = theirs.Read(make([]byte, 1))

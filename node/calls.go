@@ -194,7 +194,7 @@ func (c *callClient) connect(ctx context.Context, id, addr string) (*callConn, e
 	if conn != nil && conn.usable() {
 		return conn, nil
 	}
-	life := c.guard.Lifespan()
+	life := c.guard.Lifespan(addr)
 	raw, err := link.Dial(ctx, c.guard, link.ProtoCalls, id, addr)
 	if err != nil {
 		return nil, err
@@ -306,7 +306,7 @@ func (c *callConn) ask(ctx context.Context, method string, args []byte) ([]byte,
 	if err := c.w.write(link.Call, id, []byte(method), []byte{0}, args); err != nil {
 		c.conn.Close()
 		c.forget(id, true)
-		return nil, err
+		return nil, c.life.Blame(err)
 	}
 	select {
 	case f, ok := <-ch:
@@ -338,11 +338,12 @@ func (c *callConn) forget(id uint64, dead bool) {
 // read hands out answers until the connection ends.
 func (c *callConn) read() {
 	defer close(c.done)
+	defer c.life.ResetOnLoss(c.conn, nil)()
 	r := bufio.NewReader(c.conn)
 	for {
 		f, err := link.ReadFrame(r, callLimit)
 		if err != nil {
-			c.end(err)
+			c.end(c.life.Blame(err))
 			return
 		}
 		c.mu.Lock()

@@ -21,7 +21,7 @@ func TestADeadConnectionIsReplaced(t *testing.T) {
 			if takes {
 				go func() { _, _ = io.Copy(io.Discard, theirs) }()
 			}
-			dead := newCallConn(ours, asks.guard.Lifespan(), 20*time.Millisecond)
+			dead := newCallConn(ours, asks.guard.Lifespan(name), 20*time.Millisecond)
 			go dead.read()
 			asks.calls.mu.Lock()
 			asks.calls.conns[other+"@"+asks.book.Find(other)] = dead

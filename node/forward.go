@@ -101,11 +101,11 @@ func (n *Node) carryHere(ctx context.Context) error {
 
 // carryTo sends this member's requests to the leader.
 func (n *Node) carryTo(ctx context.Context, r route) (err error) {
-	life := n.guard.Lifespan()
 	addr := n.book.Find(r.leader)
 	if addr == "" {
 		addr = r.addr
 	}
+	life := n.guard.Lifespan(addr)
 	conn, err := link.Dial(ctx, n.guard, link.ProtoWrites, r.leader, addr)
 	if err != nil {
 		return err
@@ -114,14 +114,16 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	defer cancel(nil)
 	defer life.WhenOver(ctx, cancel)()
 	defer func() {
-		if cause := context.Cause(ctx); errors.Is(cause, link.ErrOld) || errors.Is(cause, link.ErrLost) {
+		if cause := context.Cause(ctx); errors.Is(cause, link.ErrOld) {
 			err = cause
+		} else {
+			err = life.Blame(err)
 		}
 	}()
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	go link.WatchLoss(ctx, conn, cancel)
+	defer life.ResetOnLoss(conn, nil)()
 	go func() {
 		// The leader never writes: this returns when it hangs up.
 		_, err := io.Copy(io.Discard, conn)

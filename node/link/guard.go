@@ -39,6 +39,8 @@ type Guard struct {
 	// Mint gives a certificate of this member by the authority whose
 	// fingerprint begins with pin, for a new member that knows only that one.
 	Mint func(pin string) (*tls.Certificate, error)
+
+	lines lines
 }
 
 // Server is the configuration of the cluster port. Certificates are those that

@@ -15,16 +15,17 @@ import (
 var ErrOld = errors.New("the connection has to be made anew")
 
 // Lifespan tells when a connection has to make place for a new one: when
-// either end may have got another certificate since.
+// either end may have got another certificate since, or it is Lost.
 type Lifespan struct {
-	Until    time.Time       // at the latest
+	until    time.Time       // at the latest
 	replaced <-chan struct{} // closed when this member has other credentials
+	line     line
 }
 
-// Lifespan is that of a connection that is made now.
-func (g *Guard) Lifespan() Lifespan {
+// Lifespan is that of a connection that is made now, to an address.
+func (g *Guard) Lifespan(addr string) Lifespan {
 	_, replaced := g.Ring.Now()
-	return Lifespan{replaced: replaced, Until: time.Now().Add(g.Longest)}
+	return Lifespan{replaced: replaced, until: time.Now().Add(g.Longest), line: g.lines.to(addr)}
 }
 
 // Over says whether it has ended.
@@ -33,14 +34,14 @@ func (l Lifespan) Over() bool {
 	case <-l.replaced:
 		return true
 	default:
-		return !time.Now().Before(l.Until)
+		return l.Lost() || !time.Now().Before(l.until)
 	}
 }
 
-// WhenOver cancels ctx when the lifespan ends, unless stop was called before.
+// WhenOver cancels ctx when the lifespan ends otherwise than by a loss, unless stop was called before.
 func (l Lifespan) WhenOver(ctx context.Context, cancel context.CancelCauseFunc) (stop func()) {
 	ended := make(chan struct{})
-	left := time.NewTimer(time.Until(l.Until))
+	left := time.NewTimer(time.Until(l.until))
 	go func() {
 		defer left.Stop()
 		select {

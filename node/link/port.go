@@ -17,8 +17,7 @@ const (
 	handshakeTimeout = 10 * time.Second
 	dialTimeout      = 5 * time.Second
 	// lostTimeout is how long a member's machine may leave unacknowledged what it was
-	// sent. A firewall that was restarted drops what belongs to connections it does not
-	// know any more, and lets new ones through: so the old ones have to end. The system
+	// sent, where nobody gives the connection up before (lost.go). The system
 	// takes it for the same when a member does not read, and that may last: a leader holds
 	// writes back while it has no room in memory, and a disk that stands still holds up
 	// who takes a snapshot.

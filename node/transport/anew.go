@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"syscall"
+
+	"github.com/parlorchat/parlor/node/link"
 )
 
 // raft keeps some connections to each member for its next requests. Those to a
@@ -35,5 +37,5 @@ func brokeOff(err error) bool {
 	if errors.As(err, &wrapped) {
 		err = wrapped.Cause()
 	}
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, link.ErrLost)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/parlorchat/parlor/node/link"
 )
 
 // wrapped is an error as raft's codec gives it.
@@ -34,7 +35,7 @@ func (r *restarted) RequestVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.R
 }
 
 func TestAVoteIsNotLostWithTheConnectionsToAFormerProcess(t *testing.T) {
-	for _, err := range []error{io.EOF, wrapped{&net.OpError{Op: "read", Err: syscall.ECONNRESET}}, syscall.EPIPE} {
+	for _, err := range []error{io.EOF, wrapped{&net.OpError{Op: "read", Err: syscall.ECONNRESET}}, syscall.EPIPE, wrapped{link.ErrLost}} {
 		r := &restarted{kept: keptConnections, error: err}
 		trans := New(willing(), r)
 		var resp raft.RequestVoteResponse

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -16,6 +15,10 @@ import (
 // requestTimeout is how long one of raft's requests may wait for its answer, and for
 // the next piece of it to be sent.
 const requestTimeout = 10 * time.Second
+
+// longRequest is from when on a request, such as a snapshot, is not broken off because its connection seems to be lost: the
+// network may be back in a moment.
+const longRequest = requestTimeout / 2
 
 // pieceBytes is how much of a request must get through within requestTimeout.
 const pieceBytes = 64 << 10
@@ -31,79 +34,100 @@ const pieceBytes = 64 << 10
 type renewed struct {
 	dial  func(ctx context.Context) (net.Conn, error)
 	lives func() link.Lifespan
-	lost  *lostLine
 
-	deadline time.Time // of the request; used by who makes it only
+	// Of the request; used by who makes it only.
+	deadline  time.Time
+	unreached error // why there is no connection for it
 
 	mu     sync.Mutex
-	conn   net.Conn
-	life   link.Lifespan
-	made   time.Time
+	conn   watched
+	begun  time.Time // the last request
 	closed bool
 }
 
-// lostLine is shared by the connections to a member. When one was given up because
-// nothing got through, those that were made before are replaced, too, rather than
-// each found out by a request that waits.
-type lostLine struct{ at atomic.Pointer[time.Time] }
+// watched is a connection that is reset when it is lost.
+type watched struct {
+	net.Conn
+	life link.Lifespan
+	stop func()
+}
 
-func (l *lostLine) note(err error) {
+func (w watched) Close() error {
+	w.stop()
+	return w.Conn.Close()
+}
+
+// blame gives the error of a read or write. A request whose time is over has found the connection lost as well.
+func (w watched) blame(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT) {
-		now := time.Now()
-		l.at.Store(&now)
+		w.life.Lose()
 	}
+	return w.life.Blame(err)
 }
 
-// since says whether a connection was given up after a time.
-func (l *lostLine) since(t time.Time) bool {
-	at := l.at.Load()
-	return at != nil && at.After(t)
-}
-
-func newRenewed(ctx context.Context, dial func(context.Context) (net.Conn, error), lives func() link.Lifespan, lost *lostLine) (*renewed, error) {
-	r := &renewed{dial: dial, lives: lives, lost: lost, life: lives(), made: time.Now()}
+func newRenewed(ctx context.Context, dial func(context.Context) (net.Conn, error), lives func() link.Lifespan) (*renewed, error) {
+	r := &renewed{dial: dial, lives: lives, begun: time.Now()}
 	var err error
-	if r.conn, err = dial(ctx); err != nil {
+	if r.conn, err = r.connect(ctx); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (r *renewed) current() net.Conn {
+func (r *renewed) connect(ctx context.Context) (watched, error) {
+	life := r.lives() // before dialling: what changes meanwhile counts for the next time
+	conn, err := r.dial(ctx)
+	if err != nil {
+		return watched{}, err
+	}
+	return watched{conn, life, life.ResetOnLoss(conn, r.hasLasted)}, nil
+}
+
+// hasLasted says whether the last request was begun long ago.
+func (r *renewed) hasLasted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.begun) > longRequest
+}
+
+func (r *renewed) current() watched {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.conn
 }
 
 // SetDeadline begins a request. If the connection cannot be replaced in time,
-// the request goes over the one there is.
+// the request goes over the one there is, unless that is lost.
 func (r *renewed) SetDeadline(t time.Time) error {
 	r.mu.Lock()
-	over := !r.closed && (r.life.Over() || r.lost.since(r.made))
+	r.begun = time.Now()
+	life, closed := r.conn.life, r.closed
 	r.mu.Unlock()
-	if over {
-		r.replace(t)
+	r.deadline, r.unreached = t, nil
+	if !closed && life.Over() {
+		if err := r.replace(t); life.Lost() {
+			r.unreached = err
+		}
 	}
-	r.deadline = t
 	return r.current().SetDeadline(t)
 }
 
-func (r *renewed) replace(before time.Time) {
-	life, made := r.lives(), time.Now() // before dialling: what changes meanwhile counts for the next time
+func (r *renewed) replace(before time.Time) error {
 	ctx, cancel := context.WithDeadline(context.Background(), before)
 	defer cancel()
-	fresh, err := r.dial(ctx)
+	fresh, err := r.connect(ctx)
+	if err != nil {
+		return err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case err != nil:
-		return
-	case r.closed:
+	if r.closed {
 		fresh.Close()
-		return
+		return nil
 	}
 	r.conn.Close()
-	r.conn, r.life, r.made = fresh, life, made
+	r.conn = fresh
+	return nil
 }
 
 func (r *renewed) Close() error {
@@ -114,22 +138,24 @@ func (r *renewed) Close() error {
 }
 
 func (r *renewed) Read(p []byte) (int, error) {
-	n, err := r.current().Read(p)
-	r.lost.note(err)
-	return n, err
+	conn := r.current()
+	n, err := conn.Read(p)
+	return n, conn.blame(err)
 }
 
 // Write sends what is large in pieces, and gives what is left, and the answer,
 // time again after each.
 func (r *renewed) Write(p []byte) (n int, err error) {
+	if r.unreached != nil {
+		return 0, r.unreached
+	}
 	conn := r.current()
 	for {
 		piece := p[n:min(len(p), n+pieceBytes)]
 		sent, err := conn.Write(piece)
 		n += sent
 		if err != nil {
-			r.lost.note(err)
-			return n, err
+			return n, conn.blame(err)
 		}
 		if later := time.Now().Add(requestTimeout); len(piece) == pieceBytes && later.After(r.deadline) {
 			r.deadline = later

@@ -11,17 +11,20 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/node/link"
+	"github.com/parlorchat/parlor/node/pki"
 )
 
+func newGuard() *link.Guard { return &link.Guard{Ring: pki.NewKeyring(nil), Longest: time.Hour} }
+
 // wiredTo gives connections for raft's requests, whose other ends go to the channel.
-func wiredTo(t *testing.T, ends chan<- net.Conn, lost *lostLine) *renewed {
+func wiredTo(t *testing.T, ends chan<- net.Conn, g *link.Guard) *renewed {
 	t.Helper()
 	dial := func(context.Context) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		ends <- theirs
 		return ours, nil
 	}
-	r, err := newRenewed(t.Context(), dial, func() link.Lifespan { return link.Lifespan{Until: time.Now().Add(time.Hour)} }, lost)
+	r, err := newRenewed(t.Context(), dial, func() link.Lifespan { return g.Lifespan("there") })
 	must(t, err)
 	return r
 }
@@ -31,7 +34,7 @@ func wiredTo(t *testing.T, ends chan<- net.Conn, lost *lostLine) *renewed {
 func TestALargeRequestHasTheTimeThatALineTakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ends := make(chan net.Conn, 1)
-		r := wiredTo(t, ends, new(lostLine))
+		r := wiredTo(t, ends, newGuard())
 		defer r.Close()
 		line := <-ends
 		defer line.Close()
@@ -64,8 +67,8 @@ func TestALargeRequestHasTheTimeThatALineTakes(t *testing.T) {
 func TestConnectionsOlderThanOneThatWasGivenUpAreReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ends := make(chan net.Conn, 4)
-		var lost lostLine
-		first, second := wiredTo(t, ends, &lost), wiredTo(t, ends, &lost)
+		g := newGuard()
+		first, second := wiredTo(t, ends, g), wiredTo(t, ends, g)
 		defer first.Close()
 		defer second.Close()
 		time.Sleep(time.Second)
@@ -82,6 +85,53 @@ func TestConnectionsOlderThanOneThatWasGivenUpAreReplaced(t *testing.T) {
 		}
 		for range 3 {
 			(<-ends).Close()
+		}
+	})
+}
+
+// A firewall has forgotten the connections, and a heartbeat has found that out. An append does not wait for an answer that
+// cannot come; a snapshot that is half sent does, since the network may be back in a moment.
+func TestALossBreaksOffTheRequestsThatHaveNotLasted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ends := make(chan net.Conn, 2)
+		g := newGuard()
+		answer := func(r *renewed) <-chan error {
+			must(t, r.SetDeadline(time.Now().Add(requestTimeout)))
+			ended := make(chan error, 1)
+			go func() {
+				defer r.Close()
+				_, err := r.Read(make([]byte, 1))
+				ended <- err
+			}()
+			return ended
+		}
+		long := answer(wiredTo(t, ends, g))
+		time.Sleep(longRequest + time.Second)
+		short := answer(wiredTo(t, ends, g))
+		g.Lifespan("elsewhere").Lose()
+		if synctest.Wait(); len(short) > 0 {
+			t.Fatalf("the loss of another member's connections ends a request: %v", <-short)
+		}
+		g.Lifespan("there").Lose()
+		if err := <-short; !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("the short request ends with %v", err)
+		}
+		_, _ = (<-ends).Write([]byte("."))
+		must(t, <-long)
+	})
+}
+
+// The member's machine is gone. A request fails with the first try to reach it, and not with what would have it sent anew.
+func TestALostConnectionThatCannotBeReplacedIsNotUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, gone := newGuard(), errors.New("no route")
+		r := wiredTo(t, make(chan net.Conn, 1), g)
+		defer r.Close()
+		r.dial = func(context.Context) (net.Conn, error) { return nil, gone }
+		g.Lifespan("there").Lose()
+		_ = r.SetDeadline(time.Now().Add(requestTimeout)) // raft does not look at it
+		if _, err := r.Write([]byte(".")); !errors.Is(err, gone) {
+			t.Errorf("the request fails with %v", err)
 		}
 	})
 }

@@ -21,7 +21,6 @@ type Streams struct {
 	incoming chan net.Conn
 	open     context.Context // ends with Close
 	close    context.CancelFunc
-	lost     sync.Map // raft.ServerAddress → *lostLine
 }
 
 // raftAddr is the address that this member tells the others.
@@ -132,8 +131,7 @@ func (s *Streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	ctx, cancel := context.WithTimeout(s.open, timeout)
 	defer cancel()
 	dial := func(ctx context.Context) (net.Conn, error) { return link.Dial(ctx, s.guard, link.ProtoRaft, id, addr) }
-	lost, _ := s.lost.LoadOrStore(address, new(lostLine))
-	conn, err := newRenewed(ctx, dial, s.guard.Lifespan, lost.(*lostLine))
+	conn, err := newRenewed(ctx, dial, func() link.Lifespan { return s.guard.Lifespan(addr) })
 	if err != nil {
 		return nil, err
 	}

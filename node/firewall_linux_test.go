@@ -1,11 +1,15 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"net/netip"
 	"os"
 	"strconv"
 	"testing"
+	"time"
 
+	"github.com/parlorchat/parlor/node/link"
 	"golang.org/x/sys/unix"
 )
 
@@ -19,6 +23,24 @@ func TestAFollowerWhoseWritesAreDroppedOnTheWayConnectsAnew(t *testing.T) {
 	if n := g.do(follower, "INCR", "n").Int; n != 2 {
 		t.Errorf("the second increment is answered %d", n)
 	}
+}
+
+// The same, but it is a call that comes upon it: who asks is told so, long before his time is over, and the next one gets through.
+func TestACallThatIsDroppedOnTheWayFails(t *testing.T) {
+	t.Parallel()
+	g := form(t, 2, nil)
+	asked, asks := g.members[g.leader()], g.members[g.follower()]
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	conn, err := asks.calls.connect(ctx, asked.NodeID(), asked.Cluster())
+	must(t, err)
+	_, err = conn.ask(ctx, callState, nil)
+	must(t, err)
+	dropWhatArrives(t, netip.MustParseAddrPort(asked.Cluster()))
+	if _, err := conn.ask(ctx, callState, nil); !errors.Is(err, link.ErrLost) {
+		t.Errorf("the call ends with %v", err)
+	}
+	must(t, asks.calls.call(ctx, asked.NodeID(), callState, nil, &struct{}{}))
 }
 
 // dropWhatArrives makes the connections that this process has accepted at an address deaf.

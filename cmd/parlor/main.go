@@ -39,7 +39,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "parlor:", err)
 	var wrong *wrongUse
-	if errors.As(err, &wrong) {
+	// A file of settings that its disk does not give may be there at the next try, which systemd makes only after exitFailed.
+	if errors.As(err, &wrong) && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ESTALE) {
 		return exitWrongUse
 	}
 	return exitFailed

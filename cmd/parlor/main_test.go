@@ -21,6 +21,9 @@ var update = flag.Bool("update", false, "rewrite the expected output in testdata
 // "parlor", and the nodes of the end-to-end tests are processes of their own.
 func TestMain(m *testing.M) {
 	if os.Getenv("PARLOR_TEST_PROGRAM") != "" {
+		if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-test.") { // the program would print its help, and all tests count as passed
+			panic("a test has called serve, which starts its process anew: run it as a process of its own")
+		}
 		main()
 	}
 	if err := os.Setenv("PARLOR_TEST_PROGRAM", "1"); err != nil { // for the processes that the tests start

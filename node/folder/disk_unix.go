@@ -13,6 +13,9 @@ import (
 func DiskOf(dir string) Disk {
 	var st syscall.Statfs_t
 	err := syscall.Statfs(dir, &st)
+	for errors.Is(err, syscall.EINTR) { // by a signal of the runtime's, where the file system is FUSE or on a network
+		err = syscall.Statfs(dir, &st)
+	}
 	if above := filepath.Dir(dir); errors.Is(err, syscall.ENOENT) && above != dir {
 		return DiskOf(above)
 	}

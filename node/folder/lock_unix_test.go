@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -48,4 +49,20 @@ func TestAFolderStaysLockedWhenSomebodyDeletesTheLock(t *testing.T) {
 	again, err := Lock(dir)
 	must(t, err)
 	must(t, again.Close())
+}
+
+// root has run something on the disk that the table is linked to.
+func TestStraysAreFoundBehindALink(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can be several users")
+	}
+	const service = 12345
+	dir, disk := t.TempDir(), t.TempDir()
+	must(t, os.Symlink(disk, filepath.Join(dir, Table)))
+	must(t, os.WriteFile(filepath.Join(disk, "journal"), nil, 0o600))
+	must(t, errors.Join(os.Chown(dir, service, service), os.Chown(disk, service, service)))
+	if _, files := Strays(dir); !slices.Equal(files, []string{filepath.Join(dir, Table, "journal")}) {
+		t.Errorf("not the service's are %v", files)
+	}
 }

@@ -100,7 +100,11 @@ func Strays(dir string) (owner string, files []string) {
 		return "", nil
 	}
 	for _, name := range append(memberFiles(), LockFile, AddressFile, BallastFile, filepath.Base(Backups(dir))) {
-		_ = filepath.WalkDir(filepath.Join(dir, name), func(path string, d fs.DirEntry, err error) error {
+		root := filepath.Join(dir, name)
+		if _, is := placeNamed(name); is {
+			root += string(filepath.Separator) // it may be a link
+		}
+		_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return nil // it has just gone, or is not for us to see
 			}
@@ -108,7 +112,7 @@ func Strays(dir string) (owner string, files []string) {
 				return fs.SkipDir
 			}
 			if of, ok := ownerOf(path); ok && of != uid {
-				files = append(files, path)
+				files = append(files, filepath.Clean(path))
 			}
 			if path == Backups(dir) {
 				return fs.SkipDir // what is in there is not the member's

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -47,6 +48,9 @@ func readRecord(dir string) (record, error) {
 		return record{}, damaged(path, err)
 	}
 	r, err := loadRecord(dir)
+	if errors.Is(err, syscall.EROFS) {
+		r, err = loadCopyOfRecord(path)
+	}
 	if err == nil {
 		err = r.check()
 	}
@@ -66,6 +70,23 @@ func loadRecord(dir string) (_ record, err error) {
 		_, err = meta.GetStable(KeyTerm)
 	}
 	return record(state), err
+}
+
+// loadCopyOfRecord is for a disk that takes no writes: the store below opens its file for writing only.
+func loadCopyOfRecord(path string) (_ record, err error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return record{}, err
+	}
+	dir, err := os.MkdirTemp("", "parlor-log-")
+	if err != nil {
+		return record{}, fmt.Errorf("%w, and no copy of %s can be made: %s", syscall.EROFS, path, err) // a missing /tmp is no damage
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := os.WriteFile(filepath.Join(dir, metaFile), content, 0o600); err != nil {
+		return record{}, err
+	}
+	return loadRecord(dir)
 }
 
 // write puts the record on disk. Term and vote stay.

@@ -328,7 +328,7 @@ func (db *DB) open() error {
 	if err := MakeDir(db.dir); err != nil {
 		return fmt.Errorf("opening data folder: %w", err)
 	}
-	if err := db.takeLock(); err != nil {
+	if err := db.takeLock(os.O_CREATE | os.O_RDWR); err != nil {
 		return err
 	}
 	if err := db.reap(); err != nil {
@@ -422,8 +422,8 @@ func (db *DB) checkCluster(b *base) error {
 	return nil
 }
 
-func (db *DB) takeLock() error {
-	f, err := os.OpenFile(filepath.Join(db.dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
+func (db *DB) takeLock(flags int) error {
+	f, err := os.OpenFile(filepath.Join(db.dir, lockName), flags, 0o600)
 	if err != nil {
 		return fmt.Errorf("locking data folder: %w", err)
 	}

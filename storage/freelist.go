@@ -59,23 +59,23 @@ func (f *file) needsList() bool { return f.unlisted() || listHasChanged(f.path) 
 // a damaged row is left to who reads it. bbolt would do it too, but waits for the disk
 // once for each page, keeps all their numbers in a map, and ends the process at damage.
 func relist(path string, opt Options) (err error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
+	m, ok := findBoltMeta(f) // bbolt tells what is wrong with a head that is not understood
+	changed := listHasChanged(path)
+	if err := f.Close(); err != nil || !ok || m.freelist != noList && !changed {
+		return err
+	}
+	if f, err = os.OpenFile(path, os.O_RDWR, 0); err != nil {
+		return err
+	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	m, ok := findBoltMeta(f)
-	switch {
-	case !ok:
-		return nil // bbolt tells what is wrong with a head that is not understood
-	case listHasChanged(path):
+	if changed {
 		opt.Logger.Warn("the disk has changed the list of the data file's free pages: it is made anew")
-	case m.freelist != noList:
-		return nil
-	default:
-		if undone, err := undoDrafts(f, m, opt.Logger); undone {
-			return err
-		}
+	} else if undone, err := undoDrafts(f, m, opt.Logger); undone {
+		return err
 	}
 	started := time.Now()
 	opt.Logger.Info("reading all of the data file, to find its free pages", "bytes", m.size())

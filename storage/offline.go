@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -32,7 +33,8 @@ type FileStats struct {
 // Inspect reads what a table's folder says of itself, without its rows. The
 // folder is locked meanwhile: while a process uses it, that is the error. It
 // changes nothing, but for a list of free pages that a crash has left to be written
-// (freelist.go): that reads all of the file, here as for Check and Compact.
+// (freelist.go): that reads all of the file, here as for Check and Compact, and fails with
+// syscall.EROFS on a disk that takes no writes. All else can be looked at there.
 func Inspect(dir string) (*FileStats, error) {
 	var s *FileStats
 	err := offline(dir, func(o *offlineFile) (err error) {
@@ -81,7 +83,10 @@ func lockFolder(dir string) (release func(), err error) {
 		return nil, fmt.Errorf("looking at the table: %w", err)
 	}
 	db := &DB{dir: dir}
-	if err := db.takeLock(); err != nil {
+	if err = db.takeLock(os.O_CREATE | os.O_RDWR); errors.Is(err, syscall.EROFS) {
+		err = db.takeLock(os.O_RDONLY)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return func() { _ = UnlockFile(db.lock) }, nil
@@ -95,7 +100,7 @@ func readFolder(dir string, fn func(*offlineFile) error) (err error) {
 		return fmt.Errorf("finding the free pages of data file %s: %w", path, err)
 	}
 	b, err := bbolt.Open(path, 0o600, &bbolt.Options{
-		Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType,
+		Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, ReadOnly: true, PreLoadFreelist: true,
 	})
 	if err != nil {
 		return fmt.Errorf("opening data file %s: %w", path, err)
@@ -135,24 +140,8 @@ func (o *offlineFile) stats() (*FileStats, error) {
 	if o.journal != nil {
 		s.Unfinished = last.meta.Index
 	}
-	if s.FreeBytes, err = freeBytes(o.bolt); err != nil {
-		return nil, fmt.Errorf("counting free pages: %w", err)
-	}
+	s.FreeBytes = o.base.file.freePages() * int64(s.PageSize)
 	return s, nil
-}
-
-// freeBytes is what the free pages of a file take, of which nobody writes.
-func freeBytes(b *bbolt.DB) (int64, error) {
-	// bbolt counts them when a transaction ends that could have written.
-	tx, err := b.Begin(true)
-	if err != nil {
-		return 0, err
-	}
-	if err := tx.Rollback(); err != nil {
-		return 0, err
-	}
-	s := b.Stats()
-	return int64(s.FreePageN+s.PendingPageN) * int64(b.Info().PageSize), nil
 }
 
 // CheckOptions say how thorough a Check is.

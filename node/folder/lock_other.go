@@ -17,5 +17,8 @@ func Lock(dir string) (io.Closer, error) {
 	return io.NopCloser(nil), nil
 }
 
+// LockToLook is Lock.
+func LockToLook(dir string) (io.Closer, error) { return Lock(dir) }
+
 // ownerOf does not know.
 func ownerOf(string) (uid int, ok bool) { return 0, false }

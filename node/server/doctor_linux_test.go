@@ -117,7 +117,7 @@ func TestANodeOnBtrfsWritesInPlaceAndTheDoctorSeesWhenItDoesNot(t *testing.T) {
 	says(o, doctor.Warn)
 }
 
-func TestANodeOnADiskThatHasFailedSaysSo(t *testing.T) {
+func TestANodeOnADiskThatHasFailedSaysSoAndCanBeLookedInto(t *testing.T) {
 	dir := t.TempDir()
 	disktest.Mount(t, "ext4", 256<<20, dir)
 	o := formedIn(t, dir)
@@ -126,6 +126,18 @@ func TestANodeOnADiskThatHasFailedSaysSo(t *testing.T) {
 	}
 	if err := Run(t.Context(), o); err == nil || !strings.HasPrefix(err.Error(), fault.ReadOnly) {
 		t.Errorf("a start says %v", err)
+	}
+	if _, err := stopped.CompactStorage(dir, nil); err == nil || !strings.HasPrefix(err.Error(), fault.ReadOnly) {
+		t.Errorf("a compaction says %v", err)
+	}
+	if r, err := stopped.CheckStorage(dir, nil); err != nil || len(r.Damage) > 0 || r.Rows == 0 || r.Entries == 0 {
+		t.Errorf("a check says %v: %+v", err, r)
+	}
+	if _, err := stopped.Inspect(dir, true); err != nil {
+		t.Errorf("an inspection says %v", err)
+	}
+	if _, err := stopped.DumpLog(dir, stopped.DumpOptions{}, func(stopped.DumpedEntry) error { return nil }); err != nil {
+		t.Errorf("a dump of the log says %v", err)
 	}
 }
 

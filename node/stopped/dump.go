@@ -60,7 +60,7 @@ func DumpLog(dir string, o DumpOptions, fn func(DumpedEntry) error) (r LogRange,
 	if _, err := folder.ReadIdentity(dir); err != nil {
 		return r, err
 	}
-	lock, err := folder.Lock(dir)
+	lock, err := folder.LockToLook(dir)
 	if err != nil {
 		return r, err
 	}

@@ -106,7 +106,7 @@ func Inspect(dir string, verify bool) (f Folder, err error) {
 	if f.Identity, err = folder.Inspect(dir); err != nil {
 		return f, err
 	}
-	lock, err := folder.Lock(dir)
+	lock, err := folder.LockToLook(dir)
 	if err != nil {
 		return f, err
 	}
@@ -114,7 +114,7 @@ func Inspect(dir string, verify bool) (f Folder, err error) {
 	table := filepath.Join(dir, folder.Table)
 	s, err := storage.Inspect(table)
 	if err != nil {
-		return f, fault.New(fault.Damaged, "the table cannot be opened: "+err.Error())
+		return f, unreadable(err)
 	}
 	f.Index, f.Term, f.Clock, f.StateHash = s.State.Index, s.State.Term, s.State.Clock, s.State.Hash.String()
 	f.DataBytes = s.FileBytes
@@ -143,7 +143,7 @@ func checkTable(table string, progress func(rows int64)) (c *Contents, r *storag
 		return nil
 	}})
 	if err != nil {
-		return nil, nil, fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+		return nil, nil, unreadable(err)
 	}
 	return c, r, nil
 }

@@ -25,7 +25,7 @@ type Repaired struct {
 // is. What cannot be had from the table itself is looked for in backup, which may be nil.
 // progress, if any, hears how many rows were saved.
 func RepairStorage(dir string, backup io.Reader, progress func(rows int64)) (r Repaired, err error) {
-	err = offlineFolder(dir, func(folder.Identity) error {
+	err = offlineFolder(dir, folder.Lock, func(folder.Identity) error {
 		if err := staging.Reap(dir); err != nil { // of a repair that was interrupted
 			return err
 		}

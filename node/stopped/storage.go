@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -53,12 +55,12 @@ type Compacted struct {
 }
 
 // offlineFolder calls fn while the folder of a member is locked.
-func offlineFolder(dir string, fn func(folder.Identity) error) error {
+func offlineFolder(dir string, take func(dir string) (io.Closer, error), fn func(folder.Identity) error) error {
 	id, err := folder.Inspect(dir)
 	if err != nil {
 		return err
 	}
-	lock, err := folder.Lock(dir)
+	lock, err := take(dir)
 	if err != nil {
 		return err
 	}
@@ -66,9 +68,17 @@ func offlineFolder(dir string, fn func(folder.Identity) error) error {
 	return fn(id)
 }
 
+// unreadable is the error for a table that cannot be opened.
+func unreadable(err error) error {
+	if errors.Is(err, syscall.EROFS) {
+		return fault.New(fault.ReadOnly, "the node has ended in the middle of a checkpoint, and its table has to be written to before it can be read: copy the folder to another disk (cp -aL --sparse=always)")
+	}
+	return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+}
+
 // StatStorage gives the figures of a data folder.
 func StatStorage(dir string) (s StorageStats, err error) {
-	err = offlineFolder(dir, func(id folder.Identity) error {
+	err = offlineFolder(dir, folder.LockToLook, func(id folder.Identity) error {
 		s, err = statStorage(dir, id)
 		return err
 	})
@@ -78,7 +88,7 @@ func StatStorage(dir string) (s StorageStats, err error) {
 func statStorage(dir string, id folder.Identity) (s StorageStats, err error) {
 	f, err := storage.Inspect(filepath.Join(dir, folder.Table))
 	if err != nil {
-		return s, fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+		return s, unreadable(err)
 	}
 	s = StorageStats{
 		NodeID: id.NodeID, ClusterID: f.ClusterID, Index: f.State.Index, StateHash: f.State.Hash.String(),
@@ -97,7 +107,7 @@ func statStorage(dir string, id folder.Identity) (s StorageStats, err error) {
 // damage. It changes nothing. progress, if any, hears how many rows were read.
 func CheckStorage(dir string, progress func(rows int64)) (r StorageReport, err error) {
 	started := time.Now()
-	err = offlineFolder(dir, func(id folder.Identity) error {
+	err = offlineFolder(dir, folder.LockToLook, func(id folder.Identity) error {
 		if r.StorageStats, err = statStorage(dir, id); err != nil {
 			return err
 		}
@@ -120,12 +130,12 @@ func CheckStorage(dir string, progress func(rows int64)) (r StorageReport, err e
 
 // Glance says what is wrong with log and table as far as that shows at once, with the code DAMAGED.
 func Glance(dir string) error {
-	return offlineFolder(dir, func(folder.Identity) error {
+	return offlineFolder(dir, folder.LockToLook, func(folder.Identity) error {
 		var at storage.Meta
 		if table, err := storage.Inspect(filepath.Join(dir, folder.Table)); err == nil {
 			at = table.Meta
 		} else if !errors.Is(err, fs.ErrNotExist) { // the log may have all that it had
-			return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+			return unreadable(err)
 		}
 		v, err := openLogView(dir)
 		if err != nil {
@@ -176,7 +186,7 @@ func (r *StorageReport) checkLog(dir string, at storage.Meta) (err error) {
 // CompactStorage writes the table's file anew, without the pages that are free.
 // What ends it before its end leaves the folder as it was.
 func CompactStorage(dir string, progress func(rows int64)) (c Compacted, err error) {
-	err = offlineFolder(dir, func(folder.Identity) error {
+	err = offlineFolder(dir, folder.Lock, func(folder.Identity) error {
 		if err := roomForCopy(dir); err != nil {
 			return err
 		}
@@ -195,7 +205,7 @@ func roomForCopy(dir string) error {
 	table := filepath.Join(dir, folder.Table)
 	s, err := storage.Inspect(table)
 	if err != nil {
-		return fault.New(fault.Damaged, "the table cannot be read: "+err.Error())
+		return unreadable(err)
 	}
 	if free := folder.DiskOf(table).Free; free > 0 && uint64(s.FileBytes-s.FreeBytes) > free {
 		return fault.New(fault.NoSpace, fmt.Sprintf("the new file takes some %d bytes, the disk of %s has %d left", s.FileBytes-s.FreeBytes, table, free))

@@ -71,6 +71,7 @@ type Node struct {
 	gotOn            atomic.Bool   // the state machine, since the last beat
 	leaderApplied    atomic.Uint64 // how far the leader's state was when he gave the last read index
 	unreached        atomic.Int64  // voters that did not answer when they were asked last
+	oneWay           atomic.Bool   // the leader was one of them, although he is heard
 	longEntry        atomic.Pointer[LongEntry]
 	readTime         *readTime
 	solitude         solitude

@@ -26,6 +26,7 @@ func (n *Node) watchingReach(ctx context.Context) {
 		}
 		_, unreached := n.tryVoters(ctx, "", "")
 		n.unreached.Store(int64(len(unreached)))
+		n.oneWay.Store(slices.Contains(unreached, n.Leader()) && n.trans.Silence() < n.opt.Timing.Heartbeat)
 		n.rememberNames()
 	}
 }

@@ -88,6 +88,8 @@ type Member struct {
 	LongEntry *LongEntry `json:"long_entry,omitempty"`
 	// Stale says that it has not been able to catch up with the leader of late: it is cut off from him, or far behind.
 	Stale bool `json:"stale,omitempty"`
+	// OneWay says that it hears the leader, but gets no answer when it calls him: it stores what he sends, and can neither read nor write.
+	OneWay bool `json:"one_way,omitempty"`
 	// Unreached are the ids of voters that answer here, and not there. It is asked only if that matters for FailureTolerance.
 	Unreached []string `json:"unreached,omitempty"`
 
@@ -118,6 +120,7 @@ type memberState struct {
 	Arriving    *Arrival    `json:"snapshot_arriving,omitempty"`
 	LongEntry   *LongEntry  `json:"long_entry,omitempty"`
 	Stale       bool        `json:"stale,omitempty"`
+	OneWay      bool        `json:"one_way,omitempty"`
 	Wall        int64       `json:"wall,omitempty"` // its machine's clock, ms since 1970
 	// Version and Levels are of the program that it runs.
 	Version string             `json:"version,omitempty"`
@@ -143,7 +146,7 @@ func (n *Node) state() memberState {
 	return memberState{
 		TableBytes: uint64(max(table.FileBytes-int64(table.FreePages*table.PageSize), 0)), Refused: refused, Arriving: n.trans.Arriving(),
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(), Checkpoint: checkpoint.Index,
-		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(), Stale: n.stale.Load(),
+		Applied: st.Index, StateHash: st.Hash.String(), Quarantine: quarantine, LongEntry: n.LongEntry(), Stale: n.stale.Load(), OneWay: n.oneWay.Load(),
 		Version: n.opt.Version, Levels: n.levels(), Boot: n.pending.boot, Appends: n.wal.appends.soFar(), Entries: n.applying.soFar(),
 		LastContact: n.lastContact(), Disk: n.opt.fullestDisk(), FsyncP99: n.wal.recent.quantile(0.99), Wall: n.opt.wall().UnixMilli(),
 	}
@@ -228,7 +231,7 @@ func (n *Node) ask(ctx context.Context, members []Member) {
 			if st := n.stateOf(ctx, m.ID); st != nil {
 				m.Reachable, m.Applied, m.StateHash, m.Quarantine = true, st.Applied, st.StateHash, st.Quarantine
 				m.Version, m.levels, m.standsIn = cmp.Or(st.Version, m.Version), st.Levels, st.standsIn()
-				m.Term, m.Last, m.Commit, m.Stale, m.checkpoint = st.Term, st.LastIndex, st.Commit, st.Stale, st.Checkpoint
+				m.Term, m.Last, m.Commit, m.Stale, m.OneWay, m.checkpoint = st.Term, st.LastIndex, st.Commit, st.Stale, st.OneWay, st.Checkpoint
 				m.LastContact, m.Disk, m.FsyncP99 = st.LastContact, st.Disk, st.FsyncP99
 				m.TableBytes, m.Refused, m.Arriving, m.LongEntry = st.TableBytes, st.Refused, st.Arriving, st.LongEntry
 			}

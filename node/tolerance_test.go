@@ -35,6 +35,22 @@ func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 	g.wait("one member to be dispensable", func() bool { return leader.Status(t.Context()).FailureTolerance == 1 })
 }
 
+// A firewall has closed the leader's port. He reaches the followers as ever, so they lack nothing, and nobody is elected.
+func TestAFollowerThatCannotCallTheLeaderSaysSo(t *testing.T) {
+	t.Parallel()
+	g := form(t, 3, func(o *Options) { o.Timing.Compare = 20 * time.Millisecond })
+	leader, follower := g.members[g.leader()], g.members[g.follower()]
+	told := func() bool {
+		return slices.ContainsFunc(leader.Status(t.Context()).Members, func(m Member) bool { return m.ID == follower.NodeID() && m.OneWay })
+	}
+	g.wait("the status to tell", func() bool {
+		follower.book.Announce(leader.NodeID(), freeAddress(t))
+		return told()
+	})
+	follower.book.Announce(leader.NodeID(), leader.Cluster())
+	g.wait("the status to be good again", func() bool { return !told() })
+}
+
 func TestTheLastMemberWithTheGroupsStateMustNotFail(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, settled)

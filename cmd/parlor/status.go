@@ -138,7 +138,9 @@ func printTroubles(out io.Writer, s node.Status) {
 		if m.LongEntry != nil {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s %s\n  its reads and writes wait; a restart would only begin that entry again\n", m.ID, m.Name, m.LongEntry)
 		}
-		if m.Stale && s.Leader != "" && m.Refused == "" && m.Arriving == nil && m.LongEntry == nil {
+		if m.Stale && m.OneWay {
+			_, _ = fmt.Fprintf(out, "\n%.8s %s hears the leader, but cannot call him, and so serves nobody. Is his cluster port closed by a firewall, or is its address wrong?\n", m.ID, m.Name)
+		} else if m.Stale && s.Leader != "" && m.Refused == "" && m.Arriving == nil && m.LongEntry == nil {
 			_, _ = fmt.Fprintf(out, "\n%.8s %s is cut off from the leader or far behind him (CONTACT, LAG); until it has caught up it cannot stand in for another node\n", m.ID, m.Name)
 		}
 		for _, other := range s.Members {

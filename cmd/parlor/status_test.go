@@ -41,6 +41,7 @@ func TestStatusTellsWhatANodeIsBusyWith(t *testing.T) {
 		"n2 two is sent the whole table, and has 25% of 4":      {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: quarter}}},
 		"n2 two has been sent the whole table, and checks it; ": {Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Arriving: all}}},
 		"n2 two is cut off from the leader or far behind him":   {Leader: "n1", Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Stale: true}}},
+		"n2 two hears the leader, but cannot call him":          {Leader: "n1", Members: []node.Member{{ID: "n2", Name: "two", Reachable: true, Stale: true, OneWay: true}}},
 		"n2 two does not reach n3 three at 10.0.0.3:7400": {Members: []node.Member{
 			{ID: "n2", Name: "two", Reachable: true, Unreached: []string{"n3"}}, {ID: "n3", Name: "three", Cluster: "10.0.0.3:7400", Reachable: true}}},
 		`n2 two has been carrying out log entry 7 for 40 s, and is at SORT "ids"`: {Members: []node.Member{

@@ -194,8 +194,7 @@ func (c *callClient) connect(ctx context.Context, id, addr string) (*callConn, e
 	if conn != nil && conn.usable() {
 		return conn, nil
 	}
-	life := c.guard.Lifespan(addr)
-	raw, err := link.Dial(ctx, c.guard, link.ProtoCalls, id, addr)
+	raw, life, err := link.Dial(ctx, c.guard, link.ProtoCalls, id, addr)
 	if err != nil {
 		return nil, err
 	}

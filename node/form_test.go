@@ -254,7 +254,7 @@ func TestMembersOfDifferentGroupsDoNotTalk(t *testing.T) {
 	t.Parallel()
 	a, b := form(t, 1, nil), form(t, 1, nil)
 	for _, proto := range []string{link.ProtoRaft, link.ProtoWrites, link.ProtoCalls} {
-		conn, err := link.Dial(t.Context(), a.members[0].guard, proto, "", b.members[0].Cluster())
+		conn, _, err := link.Dial(t.Context(), a.members[0].guard, proto, "", b.members[0].Cluster())
 		if err == nil {
 			conn.Close()
 		}
@@ -262,6 +262,6 @@ func TestMembersOfDifferentGroupsDoNotTalk(t *testing.T) {
 	}
 	// … and a member insists on whom it wants to talk to.
 	g := form(t, 1, nil)
-	_, err := link.Dial(t.Context(), g.members[0].guard, link.ProtoCalls, "another", g.members[0].Cluster())
+	_, _, err := link.Dial(t.Context(), g.members[0].guard, link.ProtoCalls, "another", g.members[0].Cluster())
 	wantCode(t, err, fault.Unreachable)
 }

@@ -105,8 +105,7 @@ func (n *Node) carryTo(ctx context.Context, r route) (err error) {
 	if addr == "" {
 		addr = r.addr
 	}
-	life := n.guard.Lifespan(addr)
-	conn, err := link.Dial(ctx, n.guard, link.ProtoWrites, r.leader, addr)
+	conn, life, err := link.Dial(ctx, n.guard, link.ProtoWrites, r.leader, addr)
 	if err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func (n *Node) fetchTable(ctx context.Context, id, addr string) (in *storage.Inc
 		// What went wrong up to there might go wrong again.
 		least = max(least, q.Index)
 	}
-	conn, err := link.Dial(ctx, n.guard, link.ProtoSeed, id, addr)
+	conn, _, err := link.Dial(ctx, n.guard, link.ProtoSeed, id, addr)
 	if err != nil {
 		return nil, "", err
 	}

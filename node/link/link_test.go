@@ -66,7 +66,7 @@ func TestWhoWasRemovedMayCallAndNothingElse(t *testing.T) {
 	members[0].Removed = func(id string) bool { return slices.Contains(removed, id) }
 	addr := serve(t, members[0])
 	greeting := func(proto string) string {
-		conn, err := Dial(t.Context(), members[1], proto, "one", addr)
+		conn, _, err := Dial(t.Context(), members[1], proto, "one", addr)
 		must(t, err)
 		defer conn.Close()
 		said, _ := io.ReadAll(conn) // a refusal comes after the client's side of the handshake

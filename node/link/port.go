@@ -223,12 +223,13 @@ func (p *Port) Close() {
 }
 
 // Dial connects to a member for one protocol; an empty id accepts any.
-func Dial(ctx context.Context, g *Guard, proto, nodeID, addr string) (*tls.Conn, error) {
+func Dial(ctx context.Context, g *Guard, proto, nodeID, addr string) (*tls.Conn, Lifespan, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	life := g.Lifespan(addr) // before the handshake: credentials that change meanwhile end it
 	raw, err := g.Names.Connect(ctx, addr)
 	if err != nil {
-		return nil, fmt.Errorf("connecting to %s: %w", addr, err)
+		return nil, life, fmt.Errorf("connecting to %s: %w", addr, err)
 	}
 	secure := tls.Client(raw, g.client(proto, nodeID))
 	if err = secure.HandshakeContext(ctx); err == nil {
@@ -236,9 +237,10 @@ func Dial(ctx context.Context, g *Guard, proto, nodeID, addr string) (*tls.Conn,
 	}
 	if err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("connecting to %s: %w", addr, WithHandshakeHint(err))
+		return nil, life, fmt.Errorf("connecting to %s: %w", addr, WithHandshakeHint(err))
 	}
-	return secure, nil
+	life.line = g.lines.to(addr) // it has got through, whichever was lost meanwhile
+	return secure, life, nil
 }
 
 // WithHandshakeHint says where to look, if an error of dialling is that the handshake has taken too long.

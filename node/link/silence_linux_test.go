@@ -34,7 +34,7 @@ func TestAConnectionOnWhichNothingGetsThroughEnds(t *testing.T) {
 // belongs to those that it does not know any more. So each between members has to end.
 func TestConnectionsBetweenMembersAreGivenUpWhenNothingGetsThrough(t *testing.T) {
 	members := guards(t, "one", "two")
-	conn, err := Dial(t.Context(), members[1], ProtoRaft, "one", serve(t, members[0]))
+	conn, _, err := Dial(t.Context(), members[1], ProtoRaft, "one", serve(t, members[0]))
 	must(t, err)
 	defer conn.Close()
 	bound := 0

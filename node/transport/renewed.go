@@ -32,8 +32,7 @@ const pieceBytes = 64 << 10
 // never carry one, and the group would stand still for as long as the line is slow.
 // So the time counts from the last piece that was sent.
 type renewed struct {
-	dial  func(ctx context.Context) (net.Conn, error)
-	lives func() link.Lifespan
+	dial dialer
 
 	// Of the request; used by who makes it only.
 	deadline  time.Time
@@ -44,6 +43,8 @@ type renewed struct {
 	begun  time.Time // the last request
 	closed bool
 }
+
+type dialer func(context.Context) (net.Conn, link.Lifespan, error)
 
 // watched is a connection that is reset when it is lost.
 type watched struct {
@@ -65,8 +66,8 @@ func (w watched) blame(err error) error {
 	return w.life.Blame(err)
 }
 
-func newRenewed(ctx context.Context, dial func(context.Context) (net.Conn, error), lives func() link.Lifespan) (*renewed, error) {
-	r := &renewed{dial: dial, lives: lives, begun: time.Now()}
+func newRenewed(ctx context.Context, dial dialer) (*renewed, error) {
+	r := &renewed{dial: dial, begun: time.Now()}
 	var err error
 	if r.conn, err = r.connect(ctx); err != nil {
 		return nil, err
@@ -75,8 +76,7 @@ func newRenewed(ctx context.Context, dial func(context.Context) (net.Conn, error
 }
 
 func (r *renewed) connect(ctx context.Context) (watched, error) {
-	life := r.lives() // before dialling: what changes meanwhile counts for the next time
-	conn, err := r.dial(ctx)
+	conn, life, err := r.dial(ctx)
 	if err != nil {
 		return watched{}, err
 	}

@@ -19,12 +19,12 @@ func newGuard() *link.Guard { return &link.Guard{Ring: pki.NewKeyring(nil), Long
 // wiredTo gives connections for raft's requests, whose other ends go to the channel.
 func wiredTo(t *testing.T, ends chan<- net.Conn, g *link.Guard) *renewed {
 	t.Helper()
-	dial := func(context.Context) (net.Conn, error) {
+	dial := func(context.Context) (net.Conn, link.Lifespan, error) {
 		ours, theirs := net.Pipe()
 		ends <- theirs
-		return ours, nil
+		return ours, g.Lifespan("there"), nil
 	}
-	r, err := newRenewed(t.Context(), dial, func() link.Lifespan { return g.Lifespan("there") })
+	r, err := newRenewed(t.Context(), dial)
 	must(t, err)
 	return r
 }
@@ -127,7 +127,7 @@ func TestALostConnectionThatCannotBeReplacedIsNotUsed(t *testing.T) {
 		g, gone := newGuard(), errors.New("no route")
 		r := wiredTo(t, make(chan net.Conn, 1), g)
 		defer r.Close()
-		r.dial = func(context.Context) (net.Conn, error) { return nil, gone }
+		r.dial = func(context.Context) (net.Conn, link.Lifespan, error) { return nil, link.Lifespan{}, gone }
 		g.Lifespan("there").Lose()
 		_ = r.SetDeadline(time.Now().Add(requestTimeout)) // raft does not look at it
 		if _, err := r.Write([]byte(".")); !errors.Is(err, gone) {

@@ -130,8 +130,9 @@ func (s *Streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	}
 	ctx, cancel := context.WithTimeout(s.open, timeout)
 	defer cancel()
-	dial := func(ctx context.Context) (net.Conn, error) { return link.Dial(ctx, s.guard, link.ProtoRaft, id, addr) }
-	conn, err := newRenewed(ctx, dial, func() link.Lifespan { return s.guard.Lifespan(addr) })
+	conn, err := newRenewed(ctx, func(ctx context.Context) (net.Conn, link.Lifespan, error) {
+		return link.Dial(ctx, s.guard, link.ProtoRaft, id, addr)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,8 @@ func control(conn net.Conn, do func(fd int) error) error {
 }
 
 // unanswered says whether what was last sent has been repeated three times, which takes 1.4 s on a local network,
-// without any word from the other machine. One whose program does not read says so, and is not meant.
+// without any word from the other machine. One whose program does not read says so, and is not meant. Tries that
+// this machine itself refuses, by its firewall or for want of a route, are counted as probes.
 func unanswered(conn net.Conn) bool {
 	const repeats, silentMS = 3, 1000
 	var info *unix.TCPInfo
@@ -43,5 +44,5 @@ func unanswered(conn net.Conn) bool {
 		info, err = unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		return err
 	})
-	return err == nil && info != nil && info.Retransmits >= repeats && info.Last_ack_recv >= silentMS
+	return err == nil && info != nil && max(info.Retransmits, info.Probes) >= repeats && info.Last_ack_recv >= silentMS
 }

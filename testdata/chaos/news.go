@@ -105,7 +105,9 @@ func (n *news) settle(w *worker) error {
 				l.close()
 			}
 			for _, message := range out {
-				heard[fmt.Sprintf("%v at %s", message, w.nodes[i].name)] = true
+				if strings.HasPrefix(text(message), "from ") { // some of the round may come late
+					heard[fmt.Sprintf("%v at %s", message, w.nodes[i].name)] = true
+				}
 			}
 		}
 		if len(heard) == len(w.nodes)*len(w.nodes) {

@@ -26,6 +26,6 @@ func DiskOf(dir string) Disk {
 	if err := syscall.Stat(dir, &file); err != nil {
 		return Disk{}
 	}
-	block := uint64(st.Bsize)
+	block := blockOf(&st)
 	return Disk{Total: st.Blocks * block, Free: uint64(st.Bavail) * block, Files: st.Files, FreeFiles: uint64(st.Ffree), Device: uint64(file.Dev)}
 }

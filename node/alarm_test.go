@@ -259,7 +259,7 @@ func TestWhenFreePagesAreGivenBack(t *testing.T) {
 	} {
 		d := diskUse{Disk: folder.Disk{Total: 10 * need, Free: c.free * need / 100}, hasTable: true}
 		for unlisted, want := range map[bool]bool{false: c.listed, true: c.unlisted} {
-			if got := (usage{reusable: c.reusable * need / 100, unlisted: unlisted}).wantsBack(d, need); got != want {
+			if got := (usage{reusable: c.reusable * need / 100, back: c.reusable * need / 100, unlisted: unlisted}).wantsBack(d, need); got != want {
 				t.Errorf("%+v, unlisted %v: %v", c, unlisted, got)
 			}
 		}
@@ -301,6 +301,22 @@ func TestTheBudgetOfAMachine(t *testing.T) {
 			t.Errorf("with %d GB of memory, %d MB of rows wait for a checkpoint, %d at most", memory>>30, l.OverlayBytes>>20, l.OverlayHard>>20)
 		}
 	}
+}
+
+// A folder that was moved with `cp --sparse=always` has a ballast that takes nothing.
+func TestAHollowBallastIsMadeAnew(t *testing.T) {
+	t.Parallel()
+	const size = 3 << 20
+	g := form(t, 1, func(o *Options) { o.Limits.Ballast = size })
+	m := g.members[0]
+	path := filepath.Join(m.opt.Dir, folder.BallastFile)
+	g.wait("the ballast", func() bool { return m.ballast() == size })
+	must(t, errors.Join(m.Close(t.Context()), os.Truncate(path, 0), os.Truncate(path, size)))
+	g.restart(0, m.opt.Dir)
+	g.wait("a ballast that takes room", func() bool {
+		info, err := os.Stat(path)
+		return err == nil && storage.TakenBy(info) >= size
+	})
 }
 
 // The ballast is made where there is room, really takes some, is not made anew

@@ -1,13 +1,16 @@
 package node
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage"
 )
 
 // The ballast is a file that does nothing but take room. On a disk that is
@@ -57,6 +60,16 @@ func (o *Options) giveUpBallast() {
 	}
 }
 
+// dropHollowBallast removes a ballast that takes no room, as after `cp --sparse=always`, so that another one is made.
+func (o *Options) dropHollowBallast() {
+	path := filepath.Join(o.Dir, folder.BallastFile)
+	if info, err := os.Lstat(path); err == nil && hollow(info) {
+		_ = os.Remove(path) // else it stays as it is
+	}
+}
+
+func hollow(info fs.FileInfo) bool { return storage.TakenBy(info) < info.Size()/2 }
+
 func makeBallast(path string, size uint64) error {
 	tmp := path + ".new" // a crash leaves it; the next attempt begins anew
 	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -73,16 +86,10 @@ func makeBallast(path string, size uint64) error {
 	return nil
 }
 
-// fill takes room by writing zeros, where the file system cannot do it at
-// once.
+// fill has a new file take room, where the file system cannot do it at once. Zeros would take none in one that compresses.
 func fill(f *os.File, size int64) error {
-	zeros := make([]byte, 1<<20)
-	for at := int64(0); at < size; at += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := io.CopyN(f, rand.Reader, size)
+	return err
 }
 
 // ballast is how large the file is now.

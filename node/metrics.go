@@ -100,7 +100,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	})
 	gauge("parlor_checkpoint_age_seconds", func() float64 { return time.Since(n.lastCheckpoint()).Seconds() })
 	gauge("parlor_table_readers", func() float64 { return float64(n.db.Stats().Readers) })
-	gauge("parlor_table_reusable_bytes", func() float64 { st := n.db.Stats(); return float64((st.FreePages + st.PendingPages) * st.PageSize) })
+	gauge("parlor_table_reusable_bytes", func() float64 { return float64(n.db.Stats().FreeBytes()) })
 	gauge("parlor_table_unlisted", func() float64 { return oneIf(n.db.Stats().Unlisted) })
 	gauge("parlor_stale", func() float64 { return oneIf(n.Stale()) })
 	gauge("parlor_draining", func() float64 { return oneIf(n.Draining()) })

@@ -130,6 +130,7 @@ func Open(opts Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	opts.dropHollowBallast()
 	opts.giveUpBallast()
 	n, err := openMember(opts)
 	if err != nil {

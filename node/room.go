@@ -56,6 +56,7 @@ type usage struct {
 	disks    []diskUse
 	table    uint64 // used for rows, in the file and in memory
 	reusable uint64 // taken by free pages of the table's file
+	back     uint64 // that the table can give back to its disk
 	unlisted bool   // see storage.Stats
 }
 
@@ -150,9 +151,7 @@ type tableUse struct {
 // may wait in memory must fit too: else it would come and go with checkpoints.
 func (n *Node) usage(raised bool) usage {
 	st := n.db.Stats()
-	free := uint64(st.FreePages+st.PendingPages) * uint64(st.PageSize)
-	t := tableUse{rows: uint64(st.FileBytes) - min(free, uint64(st.FileBytes))}
-	t.reusable = uint64(st.TakenBytes) - min(t.rows, uint64(st.TakenBytes))
+	t := tableUse{rows: uint64(st.FileBytes - st.FreeBytes()), reusable: uint64(st.ReusableBytes())}
 	t.waiting = max(uint64(st.OverlayBytes), uint64(n.opt.Limits.OverlayBytes))
 	if raised {
 		t.waiting = max(t.waiting, uint64(n.opt.Limits.OverlayHard))
@@ -160,7 +159,7 @@ func (n *Node) usage(raised bool) usage {
 	t.passing = uint64(n.db.Passing()) // before the disk is asked: what goes in between would be missing in both
 	u := n.opt.usage(t)
 	u.table += uint64(st.OverlayBytes)
-	u.unlisted = st.Unlisted
+	u.back, u.unlisted = uint64(st.ToGiveBack), st.Unlisted
 	return u
 }
 
@@ -241,8 +240,7 @@ func Room(dir string) (short string, table uint64) {
 	if s, err := storage.Inspect(filepath.Join(dir, folder.Table)); err == nil { // else there is none, or others say what is wrong
 		t.rows = uint64(s.FileBytes - s.FreeBytes)
 		if info, err := os.Stat(s.Path); err == nil {
-			taken := uint64(storage.TakenBy(info))
-			t.reusable = taken - min(t.rows, taken)
+			t.reusable = uint64(storage.Reusable(s.FileBytes, s.FreeBytes, storage.TakenBy(info)))
 		}
 	}
 	return o.Limits.judge(o.usage(t), false), t.rows
@@ -301,7 +299,7 @@ func (n *Node) watchRoom(ctx context.Context) {
 // take some seconds, so it begins well before there is an alarm. Not so for an unlisted
 // table, which does not grow by itself, but a little each time that it makes holes.
 func (u usage) wantsBack(d diskUse, need uint64) bool {
-	if !d.hasTable || u.reusable < max(need/roomFloor, 1) {
+	if !d.hasTable || u.back < max(need/roomFloor, 1) {
 		return false
 	}
 	if u.unlisted {

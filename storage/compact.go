@@ -171,7 +171,7 @@ func (db *DB) spareAtBest(bytes int64) error {
 	if db.spare(bytes) == nil {
 		return nil
 	}
-	return db.spare(bytes - db.toGiveBack() - db.Passing())
+	return db.spare(bytes - db.Stats().ToGiveBack - db.Passing())
 }
 
 // makeRoom has the disk have as many bytes and some for others, if it can.

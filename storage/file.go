@@ -73,6 +73,12 @@ type file struct {
 	size  int64 // of the map
 	cache *pageCache
 	long  knownRows
+	// holesHelp: its file system frees what is taken out of it.
+	holesHelp bool
+	// packed: what it takes of the disk is not the sum of its pages, and is told late. See holes.go.
+	packed bool
+	// holesEnd is what written gives when all holes of a packed file may have been filled again.
+	holesEnd atomic.Int64
 	// damaged is told when a row is not what was written. It does not return.
 	damaged func(error)
 	damage  atomic.Pointer[error] // see DB.Damage
@@ -124,6 +130,7 @@ func openFile(path string, want int64) (*file, error) {
 			if f.raw, err = openRaw(path); err != nil {
 				return nil, errors.Join(err, b.Close())
 			}
+			f.holesHelp, f.packed = holesHelp(f.raw), onZFS(f.raw)
 			return f, nil
 		}
 		if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {

@@ -32,7 +32,7 @@ const (
 	// holesLast is how long checkpoints wait for holes to be made, about. Those that
 	// follow each other closely let nobody else have the disk for long.
 	holesLast = 500 * time.Millisecond
-	// holesAtOnce are made without a rest, and holeBytes: where the disk is told what is
+	// holesAtOnce are made or looked at without a rest, and holeBytes: where the disk is told what is
 	// free, everybody who syncs waits for it.
 	holesAtOnce = 1024
 	holeBytes   = 16 << 20
@@ -52,15 +52,15 @@ func (db *DB) giveBackFrom(at, enough int64) (given, next int64, err error) {
 	if err != nil || len(free) == 0 {
 		return 0, -1, err
 	}
+	if at == 0 {
+		db.file.holesEnd.Store(db.file.written())
+	}
 	f := db.file.raw
 	before := taken(f)
 	began := time.Now()
 	step, made, size := began, 0, int64(0)
 	for _, s := range free {
-		if s.from = max(s.from, at); s.from >= s.to || isHole(f, s) {
-			continue
-		}
-		for ; s.from < s.to; s.from += holeBytes {
+		for s.from = max(s.from, at); s.from < s.to; s.from += holeBytes {
 			if made == holesAtOnce || size >= holeBytes {
 				if given = before - taken(f); given >= enough || time.Since(began) > holesLast || db.ctx.Err() != nil {
 					return given, s.from, nil
@@ -69,15 +69,39 @@ func (db *DB) giveBackFrom(at, enough int64) (given, next int64, err error) {
 				step, made, size = time.Now(), 0, 0
 			}
 			hole := span{s.from, min(s.to, s.from+holeBytes)}
-			if err := makeHole(f, hole); err != nil {
-				return 0, -1, err
+			if !db.file.wasGivenBack(hole) {
+				if err := makeHole(f, hole); err != nil {
+					return 0, -1, err
+				}
+				db.crash("hole-made")
+				size += hole.to - hole.from
 			}
-			db.crash("hole-made")
+			db.file.holesEnd.Add(hole.to - hole.from)
 			made++
-			size += hole.to - hole.from
 		}
 	}
 	return before - taken(f), -1, nil
+}
+
+// readBack is how many bytes of a packed file are read at most to see whether they are a hole. A longer one is made again.
+const readBack = 1 << 20
+
+// wasGivenBack says whether a hole need not be made. ZFS would sync its pool to tell where holes are, and does
+// not know of those within a record: it has zeros there, and would write that record anew.
+func (f *file) wasGivenBack(s span) bool {
+	if !f.packed {
+		return isHole(f.raw, s)
+	}
+	if s.to-s.from > readBack {
+		return false
+	}
+	var page [holeBlock]byte
+	for at := s.from; at < s.to; at += holeBlock {
+		if _, err := f.raw.ReadAt(page[:], at); err != nil || page != [holeBlock]byte{} {
+			return false
+		}
+	}
+	return true
 }
 
 // unread gives the free pages that nobody looks at any more, if they can be given back. The caller holds disk.
@@ -89,7 +113,7 @@ func (db *DB) unread() ([]span, error) {
 	if db.file.anchor != nil {
 		readers-- // it goes with the next list
 	}
-	if !holesHelp(db.file.raw) || readers > 0 {
+	if !db.file.holesHelp || readers > 0 {
 		return nil, nil
 	}
 	if db.file.needsList() {
@@ -107,16 +131,24 @@ func (db *DB) unread() ([]span, error) {
 	return m.freeSpans(db.file.raw)
 }
 
-// toGiveBack is how many bytes GiveBack gives at best.
-func (db *DB) toGiveBack() int64 {
-	db.mu.RLock()
-	helps := holesHelp(db.file.raw)
-	db.mu.RUnlock()
-	if !helps {
+// Reusable is how many of the free bytes of a data file have their room on the disk, by how many it has and takes.
+// Where the file system compresses, it is too little.
+func Reusable(file, free, taken int64) int64 { return min(max(taken-(file-free), 0), free) }
+
+// toGiveBack is how many bytes GiveBack gives at best, of a file with these figures.
+//
+// ZFS compresses, adds parity, and frees whole records only: a file there may take less than its rows, or
+// more for ever. So the holes of such a file are counted, as if each page that is written filled one, and a free page is
+// thought to take what the others do.
+func (f *file) toGiveBack(s Stats) int64 {
+	if !f.holesHelp {
 		return 0
 	}
-	used, _ := db.fileUse()
-	return max(db.Stats().TakenBytes-used, 0)
+	if !f.packed {
+		return s.ReusableBytes()
+	}
+	holes := min(max(f.holesEnd.Load()-f.written(), 0), s.FreeBytes())
+	return int64(float64(s.TakenBytes) * float64(s.FreeBytes()-holes) / float64(max(s.FileBytes-holes, 1)))
 }
 
 // Passing is how many bytes of the disk are taken by files that will not stay: the

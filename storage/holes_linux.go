@@ -20,6 +20,11 @@ var errNoHoles = errors.New("the file system knows no holes in files")
 // left of it; until then a page that is given back and written again takes its room twice.
 func holesHelp(f *os.File) bool { return f != nil && !onBtrfs(f) }
 
+// zfsMagic is what statfs(2) calls OpenZFS.
+const zfsMagic = 0x2fc12fc1
+
+func onZFS(f *os.File) bool { return fileSystemOf(f) == zfsMagic }
+
 // makeHole takes a part out of a file: it reads as zeros, and takes no room.
 func makeHole(f *os.File, s span) error {
 	err := syscall.Fallocate(int(f.Fd()), punchHole|keepSize, s.from, s.to-s.from)

@@ -45,7 +45,13 @@ func copiedOnWrite(f *os.File) (flags uint32, copied bool) {
 	return flags, err == nil && flags&noCopyOnWrite == 0
 }
 
-func onBtrfs(f *os.File) bool {
+func onBtrfs(f *os.File) bool { return fileSystemOf(f) == unix.BTRFS_SUPER_MAGIC }
+
+// fileSystemOf gives the type as statfs(2) names it; 0 if that is not known.
+func fileSystemOf(f *os.File) uint32 {
 	var fs unix.Statfs_t
-	return unix.Fstatfs(int(f.Fd()), &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC
+	if unix.Fstatfs(int(f.Fd()), &fs) != nil {
+		return 0
+	}
+	return uint32(fs.Type)
 }

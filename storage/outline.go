@@ -84,6 +84,7 @@ type Stats struct {
 	RecentBytes      int64         // memory of copies of rows of the data file, see Options.LookedUp
 	FileBytes        int64         // used part of the data file
 	TakenBytes       int64         // of the disk by the data file, which may have holes: see GiveBack
+	ToGiveBack       int64         // bytes of these that GiveBack gives at best
 	MapBytes         int64         // what the data file can grow to
 	FreePages        int           // of the data file, to be used again
 	PendingPages     int           // free, but perhaps still read
@@ -138,5 +139,14 @@ func (db *DB) Stats() Stats {
 	s.FreePages, s.PendingPages = bolt.FreePageN, bolt.PendingPageN
 	s.Unlisted = o.base.unlisted && !o.base.anchored
 	s.PageSize, s.Readers = f.bolt.Info().PageSize, bolt.OpenTxN
+	s.ToGiveBack = f.toGiveBack(s)
 	return s
 }
+
+// FreeBytes is the part of FileBytes that holds no rows.
+func (s Stats) FreeBytes() int64 {
+	return min(int64(s.FreePages+s.PendingPages)*int64(s.PageSize), s.FileBytes)
+}
+
+// ReusableBytes is the part of FreeBytes that has its room on the disk already.
+func (s Stats) ReusableBytes() int64 { return Reusable(s.FileBytes, s.FreeBytes(), s.TakenBytes) }

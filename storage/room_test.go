@@ -60,6 +60,51 @@ func countRows(t *testing.T, r Reader) (n int) {
 	return n
 }
 
+// What ZFS says that a file takes, less its rows, is not what its free pages take.
+func TestWhatAPackedFileHasToGiveBack(t *testing.T) {
+	t.Parallel()
+	const rows = 2000
+	var holes atomic.Int64
+	db := openDB(t, t.TempDir(), Options{CompactBytes: -1, light: true, Crash: func(point string) {
+		if point == "hole-made" {
+			holes.Add(1)
+		}
+	}})
+	defer db.Hurry()()
+	if !db.file.holesHelp {
+		t.Skip(errNoHoles)
+	}
+	db.file.packed = true
+	expect := func(when string, least, most int64) { // percent of what it takes
+		t.Helper()
+		s := db.Stats()
+		for _, s.TakenBytes = range []int64{s.FileBytes / 4, 2 * s.FileBytes} { // compressed, and with copies
+			if back := 100 * db.file.toGiveBack(s) / s.TakenBytes; back < least || back > most {
+				t.Errorf("%s, a file of %d bytes that takes %d would give back %d %%", when, s.FileBytes, s.TakenBytes, back)
+			}
+			if s.ReusableBytes() > s.FreeBytes() {
+				t.Errorf("%s, %d bytes are to be used again, of %d that are free", when, s.ReusableBytes(), s.FreeBytes())
+			}
+		}
+	}
+	fillRows(t, db, rows)
+	expect("full", 0, 2)
+	removeRows(t, db, rows, 2)
+	expect("with half of the rows", 45, 75)
+	if _, err := db.GiveBack(noLimit); err != nil {
+		t.Fatal(err)
+	}
+	expect("with holes", 0, 2)
+	made := holes.Swap(0)
+	if _, err := db.GiveBack(noLimit); err != nil || holes.Load() > made/2 { // long ones are
+		t.Errorf("of %d holes %d are made again, error %v", made, holes.Load(), err)
+	}
+	expect("with the same holes", 0, 2)
+	fillRows(t, db, rows)
+	removeRows(t, db, rows, 2)
+	expect("when these were filled and are free again", 45, 85)
+}
+
 // What is deleted makes room on the disk at once, in the middle of the file too, but
 // not while somebody reads it.
 func TestFreePagesAreGivenBack(t *testing.T) {

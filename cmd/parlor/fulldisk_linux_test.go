@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,10 +11,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/parlorchat/parlor/node"
+	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/storage"
+	"github.com/parlorchat/parlor/storage/disktest"
 	"github.com/parlorchat/parlor/testdata/long"
 )
 
@@ -261,6 +266,45 @@ func (f *fullDisk) nodeComesBack() {
 			f.t.Errorf("%s: its state is not that of the leader: %+v", m.Name, m)
 		}
 	}
+}
+
+// On ZFS the table takes less than its rows, and zeros take nothing. Too many rows stay for a compaction.
+func TestADiskThatCompressesFillsUp(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	g := layOutGroup(t, 1, nil)
+	m := g.members[0]
+	m.serveArgs = append(m.serveArgs, "--ballast", "1MB")
+	disktest.Mount(t, "zfs", 128<<20, m.dataDir)
+	t.Cleanup(func() { _ = m.kill() })
+	if err := g.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the ballast takes room", func() bool {
+		info, err := os.Stat(filepath.Join(m.dataDir, folder.BallastFile))
+		return err == nil && storage.TakenBy(info) >= 1<<20
+	})
+	client := redis.NewClient(&redis.Options{Addr: m.resp, MaxRetries: -1, ReadTimeout: time.Minute})
+	defer func() { _ = client.Close() }()
+	value, stored := make([]byte, largeValue), 0
+	write := func() error {
+		_, _ = rand.Read(value[:largeValue/4])
+		stored++
+		return client.Set(t.Context(), fillingKey(stored), value, 0).Err()
+	}
+	err := write()
+	for err == nil || strings.HasPrefix(err.Error(), "BUSY ") { // ZFS gets slow when a few megabytes are left
+		err = write()
+	}
+	if !strings.HasPrefix(err.Error(), "NOSPACE ") {
+		t.Fatalf("after %d values a write is answered %v", stored, err)
+	}
+	for i := range stored / 2 {
+		if err := client.Del(t.Context(), fillingKey(2*i)).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "writes are taken again", func() bool { return write() == nil })
 }
 
 // Another program makes files until no more can be made. The node refuses writes, and stays.

@@ -84,6 +84,11 @@ func (a *Admin) Checkpoint(ctx context.Context) error {
 	return a.do(ctx, http.MethodPost, "/checkpoint", nil, nil)
 }
 
+// Get receives the JSON that one of Options.Admin answers at a path.
+func (a *Admin) Get(ctx context.Context, path string, out any) error {
+	return a.do(ctx, http.MethodGet, path, nil, out)
+}
+
 // Fetch copies what the admin socket answers at a path, such as /log, /metrics or
 // /debug/pprof/heap.
 func (a *Admin) Fetch(ctx context.Context, path string, w io.Writer) error {

@@ -6,11 +6,11 @@ package memory
 import (
 	"math"
 	"os"
-	"path"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/parlorchat/parlor/metric/cgroup"
 )
 
 // Total is what the machine has.
@@ -24,10 +24,7 @@ func Resident() uint64 { return field("/proc/self/status", "VmRSS") }
 
 // Limit is what this process may hold: all of the machine, or the limit of its
 // control groups or GOMEMLIMIT, if they are less.
-func Limit() uint64 {
-	groups, _ := os.ReadFile("/proc/self/cgroup")
-	return least(Total(), controlGroups("/sys/fs/cgroup", string(groups)), ofRuntime())
-}
+func Limit() uint64 { return least(Total(), cgroup.Memory(), ofRuntime()) }
 
 // least is the lowest of the figures that are known.
 func least(figures ...uint64) (lowest uint64) {
@@ -45,30 +42,6 @@ func ofRuntime() uint64 {
 		return uint64(limit)
 	}
 	return 0
-}
-
-// controlGroups is the lowest limit of the control groups, of version 1 or 2, that a process
-// is in by its /proc/PID/cgroup, and of those above them; 0 if there is none. A container
-// may have its own group at the root, whatever it is called.
-func controlGroups(root, groups string) (limit uint64) {
-	for line := range strings.Lines(groups) {
-		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
-		controllers, group, _ := strings.Cut(line, ":")
-		name := "memory.max"
-		if slices.Contains(strings.Split(controllers, ","), "memory") {
-			name = "memory.limit_in_bytes"
-		} else if controllers != "" {
-			continue
-		}
-		for group = path.Join("/", group); ; group = path.Dir(group) {
-			text, _ := os.ReadFile(path.Join(root, controllers, group, name))
-			n, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64) // "max": none
-			if limit = least(limit, n); group == "/" {
-				break
-			}
-		}
-	}
-	return limit
 }
 
 // field gives a figure in kB of a file of /proc, in bytes.

@@ -1,9 +1,6 @@
 package memory
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -34,31 +31,5 @@ func TestTheFiguresFitEachOther(t *testing.T) {
 	}
 	if f := field("/proc/meminfo", "NoSuchThing"); f != 0 {
 		t.Errorf("what is not there is %d", f)
-	}
-}
-
-func TestLimitsOfControlGroups(t *testing.T) {
-	for _, tc := range []struct {
-		what, groups string
-		files        map[string]string
-		want         uint64
-	}{
-		{"none", "0::/a\n", map[string]string{"a/memory.max": "max"}, 0},
-		{"a service", "0::/system.slice/parlor.service\n", map[string]string{"system.slice/parlor.service/memory.max": "100"}, 100},
-		{"its slice", "0::/a/b\n", map[string]string{"a/b/memory.max": "300", "a/memory.max": "200"}, 200},
-		{"a container", "0::/\n", map[string]string{"memory.max": "400"}, 400},
-		{"version 1", "5:cpu:/c\n4:memory:/a\n0::/\n", map[string]string{"memory/a/memory.limit_in_bytes": "500", "memory/c/memory.limit_in_bytes": "1"}, 500},
-		{"a container of version 1", "4:memory:/docker/0a1b\n", map[string]string{"memory/memory.limit_in_bytes": "600"}, 600},
-	} {
-		root := t.TempDir()
-		for name, text := range tc.files {
-			name = filepath.Join(root, name)
-			if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text+"\n"), 0o600)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := controlGroups(root, tc.groups); got != tc.want {
-			t.Errorf("%s: %d, want %d", tc.what, got, tc.want)
-		}
 	}
 }

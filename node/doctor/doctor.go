@@ -57,8 +57,9 @@ type Patient struct {
 	Certificates map[string]string
 	Doors        []Door // those with a certificate of the operator's
 	Password     *Password
-	Short        string // what there is too little room of for the group to take writes; "" if nothing
-	Table        uint64 // bytes that the table takes
+	Limits       *Limits // of a member that runs; nil: not known
+	Short        string  // what there is too little room of for the group to take writes; "" if nothing
+	Table        uint64  // bytes that the table takes
 	// LogApart and TableApart are the folders of log and table where these are on another disk than Dir; else "".
 	LogApart, TableApart string
 	// CopiedOnWrite: the table's file is on btrfs, and lacks the attribute with which it is overwritten where it lies.
@@ -91,9 +92,6 @@ const (
 	certSoon     = 30 * 24 * time.Hour
 	doorCertSoon = 14 * 24 * time.Hour // who has his renewed by a program does not have it done much earlier
 	dialTime     = 3 * time.Second
-	fewFiles     = 65536
-	tooFewFiles  = 4096
-	littleMemory = 1 << 30
 )
 
 // Examine looks at everything; in the order in which it matters.
@@ -108,9 +106,7 @@ func Examine(ctx context.Context, p Patient) []Finding {
 		add(p.disks(where)...)
 	}
 	add(p.clock()...)
-	add(limits()...)
-	add(memoryFindings()...)
-	add(processors())
+	add(p.limits()...)
 	add(p.ports()...)
 	add(p.certificates(time.Now())...)
 	add(p.doors(time.Now())...)
@@ -295,14 +291,6 @@ func (p Patient) clock() []Finding {
 		f.Status, f.Advice = Warn, "set the clocks of all machines by the same source; the group's own time follows slowly"
 	}
 	return append(found, f)
-}
-
-func processors() Finding {
-	f := Finding{Check: "processors", Status: OK, Found: fmt.Sprintf("%d, of which parlor uses %d (GOMAXPROCS)", runtime.NumCPU(), runtime.GOMAXPROCS(0))}
-	if runtime.GOMAXPROCS(0) < 2 {
-		f.Status, f.Advice = Warn, "give it two processors or more: with one, a slow request holds up the log"
-	}
-	return f
 }
 
 // ports looks whether the addresses are free or, of a running member, served.

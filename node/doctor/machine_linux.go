@@ -2,13 +2,13 @@ package doctor
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/parlorchat/parlor/metric/memory"
 )
 
 // mount is a line of /proc/self/mountinfo.
@@ -25,6 +25,9 @@ func (p Patient) fileSystem(dir string) []Finding {
 		f.Status, f.Found = Skip, err.Error()
 		return []Finding{f}
 	}
+	if m.fs == "zfs" {
+		m.options = append(m.options, zfsProperties(m.source)...)
+	}
 	f.Found = fmt.Sprintf("%s at %s (%s)", m.fs, m.point, strings.Join(m.options, ","))
 	m.judge(&f, ext4Options(m.source))
 	if f.Status == OK && p.CopiedOnWrite {
@@ -36,14 +39,7 @@ func (p Patient) fileSystem(dir string) []Finding {
 
 // judge says what the kind and the options of a file system mean for data.
 func (m mount) judge(f *Finding, ext4 string) {
-	has := func(option string) bool {
-		for _, o := range m.options {
-			if o == option {
-				return true
-			}
-		}
-		return false
-	}
+	has := func(option string) bool { return slices.Contains(m.options, option) }
 	switch {
 	case strings.HasPrefix(m.fs, "nfs"), m.fs == "cifs", m.fs == "smb3", m.fs == "9p":
 		f.Status, f.Advice = Fail, "use a disk of this machine: over a network file system neither locks nor fsync are to be relied on"
@@ -57,6 +53,12 @@ func (m mount) judge(f *Finding, ext4 string) {
 		f.Status, f.Advice = Fail, "mount it without nobarrier: a power cut would corrupt the data"
 	case has("ro"), has("emergency_ro"), has("shutdown"): // from Linux 6.15 on, an ext4 that has failed goes on saying rw
 		f.Status, f.Advice = Fail, "it is mounted read-only: the disk may be broken, look at dmesg"
+	case m.fs == "zfs" && has("sync=disabled"):
+		f.Status, f.Advice = Fail, "zfs set sync=standard "+m.source+": a power cut would lose seconds of acknowledged writes"
+	case m.fs == "zfs" && !has("sync=standard") && !has("sync=always"):
+		f.Status, f.Advice = Warn, "the program zfs does not answer here; see that `zfs get sync "+m.source+"` does not say disabled, with which a power cut loses acknowledged writes"
+	case m.fs == "zfs" && !has("recordsize=16K") && !has("recordsize=8K") && !has("recordsize=4K"):
+		f.Status, f.Advice = Warn, "give the data folder a dataset with recordsize=16K: a whole record is written for each page of 4 KB. Files that are there keep theirs, until `parlor storage compact`"
 	case has("data=writeback"):
 		f.Status, f.Advice = Warn, "mount it with data=ordered, the default"
 	case m.fs == "ext4" && strings.Contains(ext4, "fast_commit"):
@@ -125,7 +127,7 @@ func (p Patient) space(dir string) Finding {
 		f.Status, f.Found = Skip, err.Error()
 		return f
 	}
-	total, free := s.Blocks*uint64(s.Bsize), s.Bavail*uint64(s.Bsize)
+	total, free := s.Blocks*uint64(s.Frsize), s.Bavail*uint64(s.Frsize)
 	p.judgeSpace(&f, free, total)
 	switch {
 	case f.Status != OK:
@@ -152,52 +154,16 @@ func clockSource() []Finding {
 	return []Finding{f}
 }
 
-// limits looks at what this user's processes may use. A service may have
-// others: its unit says so.
-func limits() []Finding {
-	files := Finding{Check: "open files", Status: OK}
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
-		files.Status, files.Found = Skip, err.Error()
-	} else {
-		files.Found = fmt.Sprintf("up to %d (at most %d)", l.Cur, l.Max)
-		// The Go runtime raises the limit to the hard one by itself.
-		switch {
-		case l.Max < tooFewFiles:
-			files.Status, files.Advice = Fail, "raise it (LimitNOFILE=1048576 in the unit, ulimit -n): each visitor's connection takes one"
-		case l.Max < fewFiles:
-			files.Status, files.Advice = Warn, "raise it (LimitNOFILE=1048576 in the unit, ulimit -n): each visitor's connection takes one"
-		}
+// resourceLimits gives what Limits has of getrlimit(2).
+func resourceLimits() (openFiles, fileBytes, addressBytes uint64) {
+	var files, size, space syscall.Rlimit
+	if errors.Join(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files), syscall.Getrlimit(syscall.RLIMIT_FSIZE, &size), syscall.Getrlimit(syscall.RLIMIT_AS, &space)) != nil {
+		return 0, 0, 0
 	}
-	space := Finding{Check: "address space", Status: OK, Found: "unlimited"}
-	if err := syscall.Getrlimit(syscall.RLIMIT_AS, &l); err != nil {
-		space.Status, space.Found = Skip, err.Error()
-	} else if l.Cur < 1<<40 {
-		space.Status, space.Found = Warn, fmt.Sprintf("%d MB (ulimit -v)", l.Cur>>20)
-		space.Advice = "ulimit -v unlimited: the table is mapped once, with room to grow"
-	}
-	if b, err := os.ReadFile("/proc/sys/vm/overcommit_memory"); err == nil && strings.TrimSpace(string(b)) == "2" {
-		space.Status, space.Found = Warn, "vm.overcommit_memory is 2: memory must be there before it is mapped"
-		space.Advice = "sysctl vm.overcommit_memory=0, the default"
-	}
-	return []Finding{files, space}
+	return files.Max, size.Cur, space.Cur // the Go runtime raises the first to its hard limit
 }
 
-// memoryFindings looks at what there is for a process here, in a container too.
-func memoryFindings() []Finding {
-	f := Finding{Check: "memory", Status: OK}
-	total, available := memory.Total(), memory.Available()
-	if total == 0 {
-		f.Status, f.Found = Skip, "/proc/meminfo cannot be read"
-		return []Finding{f}
-	}
-	f.Found = fmt.Sprintf("%d MB, of which %d MB are available", total>>20, available>>20)
-	limit := memory.Limit()
-	if limit < total {
-		f.Found += fmt.Sprintf("; %d MB for this container, service or process", limit>>20)
-	}
-	if limit < littleMemory {
-		f.Status, f.Advice = Warn, "give it 1 GB: rows in memory and caches take some hundred megabytes under load"
-	}
-	return []Finding{f}
+func neverOvercommits() bool {
+	b, _ := os.ReadFile("/proc/sys/vm/overcommit_memory")
+	return strings.TrimSpace(string(b)) == "2"
 }

@@ -10,10 +10,6 @@ func (Patient) space(string) Finding { return skipped("disk space") }
 
 func clockSource() []Finding { return []Finding{skipped("clock")} }
 
-func limits() []Finding { return []Finding{skipped("open files")} }
+func resourceLimits() (openFiles, fileBytes, addressBytes uint64) { return 0, 0, 0 }
 
-func memoryFindings() []Finding { return []Finding{skipped("memory")} }
-
-func skipped(check string) Finding {
-	return Finding{Check: check, Status: Skip, Found: "known on Linux only"}
-}
+func neverOvercommits() bool { return false }

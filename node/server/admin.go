@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/parlorchat/parlor/node"
+	"github.com/parlorchat/parlor/node/doctor"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/resp"
 	"github.com/parlorchat/parlor/storage/command"
@@ -16,8 +17,10 @@ import (
 //
 //	GET /log       the last lines of the log
 //	GET /settings  what the member was told, by flag, without secrets
+//	GET /limits    what its process may use: doctor.Limits
 //	POST /acl/reset-default  lets the user default of the Redis port in again
 func (s *server) adminHandlers() map[string]http.HandlerFunc {
+	atStart := doctor.OwnLimits()
 	return map[string]http.HandlerFunc{
 		"GET /log": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -28,6 +31,11 @@ func (s *server) adminHandlers() map[string]http.HandlerFunc {
 		"GET /settings": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			_ = json.NewEncoder(w).Encode(s.o.Settings)
+		},
+		"GET /limits": func(w http.ResponseWriter, _ *http.Request) {
+			limits := doctor.OwnLimits()
+			limits.FittedBytes = atStart.MemoryBytes
+			node.AnswerAdmin(w, limits, nil)
 		},
 		"POST /acl/reset-default": func(w http.ResponseWriter, r *http.Request) {
 			err := resp.ResetDefaultUser(r.Context(), s.member)

@@ -78,8 +78,15 @@ func (o Options) refusal() error {
 
 // attend asks the running member, if it runs.
 func attend(ctx context.Context, p *doctor.Patient) {
-	if status, err := node.NewAdmin(p.Dir).Status(ctx); err == nil {
-		hear(p, status)
+	admin := node.NewAdmin(p.Dir)
+	status, err := admin.Status(ctx)
+	if err != nil {
+		return
+	}
+	hear(p, status)
+	var limits doctor.Limits
+	if admin.Get(ctx, "/limits", &limits) == nil { // an older program does not tell
+		p.Limits = &limits
 	}
 }
 

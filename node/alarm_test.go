@@ -313,7 +313,13 @@ func TestAHollowBallastIsMadeAnew(t *testing.T) {
 	g.wait("the ballast", func() bool { return m.ballast() == size })
 	must(t, errors.Join(m.Close(t.Context()), os.Truncate(path, 0), os.Truncate(path, size)))
 	g.restart(0, m.opt.Dir)
-	g.wait("a ballast that takes room", func() bool {
+	g.waitTakes(path, size)
+}
+
+// waitTakes waits until a file takes so many bytes of its disk, which ZFS tells some seconds late.
+func (g *group) waitTakes(path string, size int64) {
+	g.t.Helper()
+	g.wait(path+" to take room", func() bool {
 		info, err := os.Stat(path)
 		return err == nil && storage.TakenBy(info) >= size
 	})
@@ -331,11 +337,7 @@ func TestTheBallast(t *testing.T) {
 	m := g.members[0]
 	path := filepath.Join(m.opt.Dir, folder.BallastFile)
 	g.wait("the ballast", func() bool { return m.ballast() == 3<<20 })
-	info, err := os.Stat(path)
-	must(t, err)
-	if taken := storage.TakenBy(info); taken < 3<<20 {
-		t.Errorf("it takes %d bytes of the disk", taken)
-	}
+	g.waitTakes(path, 3<<20)
 	disks.set(m, 2<<30)      // not enough for it
 	m.watchRoom(t.Context()) // after one that saw the disk before
 	must(t, os.Remove(path))

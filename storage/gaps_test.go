@@ -125,6 +125,7 @@ func TestManyDeletedRowsArePassedInSteps(t *testing.T) {
 	} {
 		db := tempDB(t, Options{})
 		fillQueue(t, db, rows)
+		(*live)(db).Ascend(nil, nil, func(_, _ []byte) bool { return true }) // on ZFS what was written is not in the page cache
 		entry(db, func(b *Batch) {
 			for i := tc.delete; i < tc.delete+deleted; i++ {
 				b.Delete(fmt.Appendf(nil, "q%06d", i))

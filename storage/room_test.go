@@ -60,6 +60,14 @@ func countRows(t *testing.T, r Reader) (n int) {
 	return n
 }
 
+// needExactHoles skips a test that counts what holes give back, where that cannot be done.
+func needExactHoles(t *testing.T, db *DB) {
+	t.Helper()
+	if !db.file.holesHelp || db.file.packed {
+		t.Skip("files have no holes here, or are packed")
+	}
+}
+
 // What ZFS says that a file takes, less its rows, is not what its free pages take.
 func TestWhatAPackedFileHasToGiveBack(t *testing.T) {
 	t.Parallel()
@@ -129,9 +137,7 @@ func TestFreePagesAreGivenBack(t *testing.T) {
 
 	before := db.Stats().TakenBytes
 	given, err := db.GiveBack(noLimit)
-	if !holesHelp(db.file.raw) {
-		t.Skip(errNoHoles)
-	}
+	needExactHoles(t, db)
 	after := db.Stats()
 	if err != nil || given < rows*largeRow*3/4 || before-after.TakenBytes != given {
 		t.Errorf("%d bytes were given back of %d, the file takes %d; error %v", given, before, after.TakenBytes, err)
@@ -360,9 +366,7 @@ func TestASnapshotForASmallDisk(t *testing.T) {
 		const total = rows * 6 << 10
 		return Disk{Total: total, Free: total - taken(to.file.raw) - to.Passing()}
 	}})
-	if !holesHelp(to.file.raw) {
-		t.Skip("files have no holes on this system")
-	}
+	needExactHoles(t, to)
 	to.hasty.Add(1)
 	fillRows(t, to, rows)
 	if _, err := receive(to, data, nil); !errors.Is(err, ErrNoRoom) {

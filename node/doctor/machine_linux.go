@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -127,8 +128,8 @@ func (p Patient) space(dir string) Finding {
 		f.Status, f.Found = Skip, err.Error()
 		return f
 	}
-	total, free := s.Blocks*uint64(s.Frsize), s.Bavail*uint64(s.Frsize)
-	p.judgeSpace(&f, free, total)
+	block := uint64(cmp.Or(s.Frsize, s.Bsize))
+	p.judgeSpace(&f, s.Bavail*block, s.Blocks*block)
 	switch {
 	case f.Status != OK:
 	case s.Files > 0 && s.Ffree < 1000:

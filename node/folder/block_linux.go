@@ -1,6 +1,9 @@
 package folder
 
-import "syscall"
+import (
+	"cmp"
+	"syscall"
+)
 
-// blockOf is the unit in which a file system counts its room. Bsize is what it likes to be written at a time: 256 times as much in some that virtual machines share.
-func blockOf(st *syscall.Statfs_t) uint64 { return uint64(st.Frsize) }
+// blockOf is the unit in which a file system counts its room, as df has it. Bsize is what it likes to be written at a time, which may be far more.
+func blockOf(st *syscall.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

@@ -163,3 +163,21 @@ func (w lineWriter) Write(p []byte) (int, error) {
 	w.r.Info(string(p))
 	return len(p), nil
 }
+
+// rotationWatch is raft-wal's logger. That begins the next file of the log in the background, and only logs it if it cannot.
+// The next append then fails with "segment is sealed", whatever the cause was.
+type rotationWatch struct {
+	hclog.Logger
+	fatal func(error)
+}
+
+// Error implements hclog.Logger.
+func (w rotationWatch) Error(msg string, args ...any) {
+	if msg == "rotate error" && len(args) == 2 {
+		if err, ok := args[1].(error); ok {
+			w.fatal(fmt.Errorf("beginning the next file of the log: %w", err))
+			return
+		}
+	}
+	w.Logger.Error(msg, args...)
+}

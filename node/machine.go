@@ -95,7 +95,7 @@ func (m *machine) openLog(n *Node) error {
 	if m.logFiles, err = raftfsm.NewLogFiles(dir, n.opt.Limits.SegmentBytes); err != nil {
 		return err
 	}
-	m.files, err = wal.Open(dir, wal.WithLogger(newRaftLog(n.log, "raft-log")),
+	m.files, err = wal.Open(dir, wal.WithLogger(rotationWatch{newRaftLog(n.log, "raft-log"), n.opt.Fatal}),
 		wal.WithSegmentSize(n.opt.Limits.SegmentBytes), wal.WithSegmentFiler(m.logFiles.Segments()))
 	if err != nil {
 		return fmt.Errorf("opening the log: %w", err)

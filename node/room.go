@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/storage"
@@ -354,21 +354,17 @@ func (l Limits) budget(disk, memory uint64) Limits {
 	return l
 }
 
-// withRoom says what to do, if an error is that a disk is full.
+// withRoom says what to do, if an error is that a file has no room.
 func withRoom(dir string, err error) error {
-	if !errors.Is(err, syscall.EDQUOT) && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, wal.ErrSealed) {
+	switch {
+	case comesOf(err, syscall.EDQUOT):
+		return fault.New(fault.NoSpace, fmt.Sprintf("this user's quota on the disk is used up: raise it, and start this node again, nothing is lost: %v", err))
+	case comesOf(err, syscall.EFBIG):
+		return fault.New(fault.NoSpace, fmt.Sprintf("a file may not be as large as it has to: lift the limit (ulimit -f, LimitFSIZE=) or use another file system, and start this node again, nothing is lost: %v", err))
+	case !comesOf(err, syscall.ENOSPC):
 		return err // without asking a disk that may hang
 	}
-	// A log that had no room for another file says of the one before that it is sealed.
-	d := folder.DiskOf(filepath.Join(dir, folder.Log))
-	noInode := d.Files > 0 && d.FreeFiles == 0
-	noFile := errors.Is(err, wal.ErrSealed) && (noInode || d.Free < uint64(Limits{}.budget(d.Total, 0).withDefaults().SegmentBytes))
-	switch {
-	case errors.Is(err, syscall.EDQUOT):
-		return fault.New(fault.NoSpace, fmt.Sprintf("this user's quota on the disk is used up: raise it, and start this node again, nothing is lost: %v", err))
-	case !noFile && !errors.Is(err, syscall.ENOSPC):
-		return err
-	case noInode:
+	if d := folder.DiskOf(filepath.Join(dir, folder.Log)); d.Files > 0 && d.FreeFiles == 0 {
 		return fault.New(fault.NoSpace, fmt.Sprintf("the disk has run out of inodes: remove other files, and start this node again, nothing is lost: %v", err))
 	}
 	help := ""
@@ -376,4 +372,9 @@ func withRoom(dir string, err error) error {
 		help = " (for a start, delete " + filepath.Join(dir, folder.BallastFile) + ")"
 	}
 	return fault.New(fault.NoSpace, fmt.Sprintf("the disk is full: make room on it%s, or make it larger, and start this node again, nothing is lost: %v", help, err))
+}
+
+// comesOf goes by the words, too: of a file that it could not make longer, bbolt passes on nothing else.
+func comesOf(err error, cause syscall.Errno) bool {
+	return errors.Is(err, cause) || strings.Contains(err.Error(), ": "+cause.Error())
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -83,5 +85,16 @@ func TestACheckpointBeginsWhenRowsFillTheirBudget(t *testing.T) {
 	for range 3 {
 		g.do(m, "SET", "k", string(make([]byte, budget)))
 		g.wait("a checkpoint", func() bool { return m.db.OverlayBytes() < budget })
+	}
+}
+
+func TestAFileWithoutRoomComesWithAdvice(t *testing.T) {
+	for cause, advice := range map[syscall.Errno]string{syscall.ENOSPC: "make room", syscall.EDQUOT: "quota", syscall.EFBIG: "ulimit -f", syscall.EIO: ""} {
+		for _, err := range []error{cause, fmt.Errorf("file sync error: %s", cause)} { // the latter is bbolt's
+			said := withRoom(t.TempDir(), err).Error()
+			if strings.HasPrefix(said, "NOSPACE") != (advice != "") || !strings.Contains(said, advice) {
+				t.Errorf("of %q it says %q", err, said)
+			}
+		}
 	}
 }

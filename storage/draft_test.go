@@ -172,7 +172,7 @@ func TestWhoMeetsDrafts(t *testing.T) {
 			return err
 		},
 		"holes": func(a *airy) error {
-			if !holesHelp(a.file.raw) {
+			if !a.file.holesHelp {
 				_ = sendAll(t, a.DB)
 				return nil
 			}

@@ -142,7 +142,7 @@ func TestAFileThatCannotBeCompactedIsUnlisted(t *testing.T) {
 		},
 		"holes": func() {
 			given, err := c.GiveBack(noLimit)
-			if !holesHelp(c.file.raw) {
+			if !c.file.holesHelp {
 				_ = sendAll(t, c.DB)
 			} else if err != nil || given < 1<<20 {
 				t.Errorf("%d bytes were given back, error %v", given, err)

@@ -45,7 +45,7 @@ var mayImport = map[string][]string{
 	"node/staging":     {"node/fault", "node/folder", "raftfsm", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node/stopped":     {"node/fault", "node/folder", "node/staging", "raftfsm", "storage", "storage/backup", "storage/keyspace", "storage/command"},
 	"node":             {"node/fault", "node/folder", "node/staging", "node/pki", "node/link", "node/transport", "raftfsm", "metric", "metric/memory", "storage", "storage/backup", "storage/keyspace", "storage/command"},
-	"node/doctor":      {"metric/cgroup", "metric/memory"},
+	"node/doctor":      {"node/folder", "metric/cgroup", "metric/memory"},
 	"node/server":      {"node", "node/fault", "node/folder", "node/stopped", "storage", "node/doctor", "crowd", "api", "resp", "pipeline", "pipeline/webhook", "core", "web", "storage/keyspace", "storage/command", "storage/redis"},
 	"cmd/parlor":       {"metric/memory", "node", "node/fault", "node/folder", "node/staging", "node/stopped", "node/doctor", "node/server"},
 

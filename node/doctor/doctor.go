@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/parlorchat/parlor/node/folder"
 )
 
 // Status of a finding.
@@ -88,6 +90,7 @@ const (
 	badFsync     = 100 * time.Millisecond
 	lowDisk      = 2 << 30 // bytes
 	lowDiskShare = 10      // percent
+	fewInodes    = 1000
 	clockOff     = 2 * time.Second
 	certSoon     = 30 * 24 * time.Hour
 	doorCertSoon = 14 * 24 * time.Hour // who has his renewed by a program does not have it done much earlier
@@ -251,6 +254,21 @@ func measureFsync(dir string) (times []time.Duration, err error) {
 		times = append(times, time.Since(started))
 	}
 	return times, nil
+}
+
+// space looks at what is left of the disk.
+func (p Patient) space(dir string) Finding {
+	f := Finding{Check: "disk space", Status: OK}
+	d := folder.DiskOf(dir)
+	if d.Total == 0 {
+		f.Status, f.Found = Skip, "the file system does not tell its size"
+		return f
+	}
+	p.judgeSpace(&f, d.Free, d.Total)
+	if f.Status == OK && d.Files > 0 && d.FreeFiles < fewInodes {
+		f.Status, f.Found, f.Advice = Warn, fmt.Sprintf("%d files can still be made", d.FreeFiles), "remove files: the file system has no inodes left"
+	}
+	return f
 }
 
 // judgeSpace takes a disk for full where the group does, or would, if nobody has told it

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -118,24 +117,6 @@ func parseMount(line string) (mount, bool) {
 		}
 	}
 	return mount{}, false
-}
-
-// space looks at what is left of the disk.
-func (p Patient) space(dir string) Finding {
-	f := Finding{Check: "disk space", Status: OK}
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(dir, &s); err != nil {
-		f.Status, f.Found = Skip, err.Error()
-		return f
-	}
-	block := uint64(cmp.Or(s.Frsize, s.Bsize))
-	p.judgeSpace(&f, s.Bavail*block, s.Blocks*block)
-	switch {
-	case f.Status != OK:
-	case s.Files > 0 && s.Ffree < 1000:
-		f.Status, f.Found, f.Advice = Warn, fmt.Sprintf("%d files can still be made", s.Ffree), "remove files: the file system has no inodes left"
-	}
-	return f
 }
 
 const (

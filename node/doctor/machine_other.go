@@ -6,8 +6,6 @@ package doctor
 
 func (Patient) fileSystem(string) []Finding { return []Finding{skipped("file system")} }
 
-func (Patient) space(string) Finding { return skipped("disk space") }
-
 func clockSource() []Finding { return []Finding{skipped("clock")} }
 
 func resourceLimits() (openFiles, fileBytes, addressBytes uint64) { return 0, 0, 0 }

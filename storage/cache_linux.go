@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 	"unsafe"
 
@@ -41,7 +42,19 @@ func (linuxPager) ask(mapped []byte, s span) {
 	}
 }
 
-// await returns at once before Linux 5.14.
 func (linuxPager) await(mapped []byte, s span) {
-	_ = unix.Madvise(wholePages(mapped, s), unix.MADV_POPULATE_READ)
+	pages := wholePages(mapped, s)
+	if errors.Is(unix.Madvise(pages, unix.MADV_POPULATE_READ), unix.EINVAL) { // before Linux 5.14
+		awaitEach(pages)
+	}
+}
+
+// awaitEach has the kernel touch pages, so that they are waited for in a call of the system. futex(2) reads a word, and
+// needs nothing but its address: told to move no waiters if the word is 0, it does nothing else.
+func awaitEach(pages []byte) {
+	const compareAndRequeue = 4 | 128 // FUTEX_CMP_REQUEUE_PRIVATE
+	for page := range slices.Chunk(pages, unix.Getpagesize()) {
+		word := unsafe.Pointer(&page[0])
+		_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(word), compareAndRequeue, 0, 0, uintptr(word), 0)
+	}
 }

@@ -2,9 +2,11 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -675,4 +677,34 @@ func TestWhoWaitsForTheDiskLeavesHisTurn(t *testing.T) {
 			t.Errorf("turns taken: %d before the disk was waited for, %d after", held, left)
 		}
 	})
+}
+
+// Kernels before 5.14 cannot be told to wait for a range.
+func TestPagesAreAwaitedOneByOne(t *testing.T) {
+	t.Parallel()
+	size := 64 * unix.Getpagesize()
+	f, err := os.Create(filepath.Join(t.TempDir(), "cold"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	_, err = f.Write(bytes.Repeat([]byte("v"), size))
+	if err = errors.Join(err, f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
+		t.Fatal(err)
+	}
+	mapped, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Munmap(mapped) }()
+	if err := unix.Madvise(mapped, unix.MADV_RANDOM); err != nil { // as bbolt does
+		t.Fatal(err)
+	}
+	all := span{0, int64(size)}
+	if (linuxPager{}).has(mapped, all) {
+		t.Skip("the temporary folder is in memory")
+	}
+	if awaitEach(mapped); !(linuxPager{}).has(mapped, all) {
+		t.Error("some are still on the disk only")
+	}
 }

@@ -75,7 +75,7 @@ func TestNothingCountsBeforeItIsOnDisk(t *testing.T) {
 // traced gives a program that is this one, and leaves the calls of each process in a file beside it.
 // strace has written a call down before it returns. Syncs are slow, so that an answer that does not wait overtakes them.
 func traced(t *testing.T) (program string) {
-	const strace = "strace --daemonize --follow-forks --seccomp-bpf --successful-only --decode-fds=path --string-limit=0 --quiet=all --signal=none" +
+	const strace = "strace --daemonize --follow-forks --seccomp-bpf --decode-fds=path --string-limit=0 --quiet=all --signal=none" +
 		" --trace=write,pwrite64,writev,copy_file_range,fsync,fdatasync,openat,mkdirat,unlinkat,?renameat,renameat2 --inject=fdatasync:delay_enter=5ms"
 	if out, err := exec.Command("sh", "-c", strace+" --output=/dev/null true").CombinedOutput(); err != nil {
 		t.Skipf("strace does not work here: %v: %s", err, out)
@@ -103,9 +103,28 @@ func (m *member) calls(t *testing.T) []call {
 }
 
 var (
-	tracedCall = regexp.MustCompile(`(?m)^\d+ +(\w+)\((.*)\) += `)
+	tracedCall = regexp.MustCompile(`(?m)^(\w+)\((.*)\) += \d`)  // that has succeeded
 	tracedPath = regexp.MustCompile(`<([^>]*)>(?:, "([^"]+)")?`) // a descriptor, and a name from there
 )
+
+// wholeCalls joins the halves of calls between which other threads have made some, where they end. strace does
+// that itself with --successful-only, but was seen to lose calls then.
+func wholeCalls(trace string) string {
+	var whole strings.Builder
+	begun := map[string]string{}
+	for line := range strings.Lines(trace) {
+		thread, rest, _ := strings.Cut(line, " ")
+		rest = strings.TrimLeft(rest, " ")
+		if first, ok := strings.CutSuffix(rest, " <unfinished ...>\n"); ok {
+			begun[thread] = first
+		} else if _, second, ok := strings.Cut(rest, " resumed>"); ok {
+			whole.WriteString(begun[thread] + second)
+		} else {
+			whole.WriteString(rest)
+		}
+	}
+	return whole.String()
+}
 
 func readCalls(t *testing.T, trace string) (calls []call) {
 	t.Helper()
@@ -113,7 +132,7 @@ func readCalls(t *testing.T, trace string) (calls []call) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range tracedCall.FindAllStringSubmatch(string(text), -1) {
+	for _, line := range tracedCall.FindAllStringSubmatch(wholeCalls(string(text)), -1) {
 		var paths []string
 		for _, p := range tracedPath.FindAllStringSubmatch(line[2], -1) {
 			if filepath.IsAbs(p[2]) {
@@ -145,7 +164,7 @@ func appendsAndSyncs(calls []call) bool {
 }
 
 // mayBeLost are the files without which a start does as well, and what the nodes print.
-var mayBeLost = regexp.MustCompile(`(/lock|/free\.sum|/log/(last|spare)[^/]*|\.log)$`)
+var mayBeLost = regexp.MustCompile(`(/lock|/checkpoint\.journal\.tmp|/free\.sum|/log/(last|spare)[^/]*|\.log)$`)
 
 // unsynced tells where a process that has ended well relies on something below dir that it has not synced.
 // It notes the names that files were renamed to.

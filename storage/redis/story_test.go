@@ -211,6 +211,16 @@ func TestWhatIsAskedForAgainAndAgainIsBounded(t *testing.T) {
 	}
 }
 
+func TestLCSTakesTwoStringsOfFourKilobytes(t *testing.T) {
+	o := newOurs()
+	o.do("SET", "s", strings.Repeat("v", 4095))
+	play(t, o, `
+		LCS s s LEN => 4095
+		APPEND s v => 4096
+		LCS s s LEN => -ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len
+	`)
+}
+
 func TestAConsumerGroupHandsOutWork(t *testing.T) {
 	play(t, newOurs(), `
 		XADD jobs 1-0 do wash => "1-0"

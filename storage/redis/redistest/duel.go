@@ -73,6 +73,9 @@ func (d *Duel) Run(args []string) {
 // compare fails the test if replies differ that must not.
 func (d *Duel) compare(args []string, mine, other command.Reply) {
 	d.T.Helper()
+	if mine.Kind == command.KindError && strings.Contains(string(mine.Str), "transient memory for LCS") {
+		return // our limit is lower
+	}
 	mine = near(strings.ToUpper(args[0]), mine, other)
 	a, b := Show(d.normal(args, mine)), Show(d.normal(args, other))
 	if a == b {

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -33,7 +34,7 @@ func (c *Conn) Valkey() bool { return c.Has("DELIFEQ") }
 // Maker makes commands for this server. Those from version 8 on get no wrong
 // ones: they do not agree with each other on what is wrong.
 func (c *Conn) Maker(r *rand.Rand) *Maker {
-	return &Maker{R: r, Base: time.Now().Unix()/100*100 + 100_000, Careful: c.Has("HGETEX")}
+	return &Maker{R: r, Base: time.Now().Unix()/100*100 + 100_000, Careful: c.Has("HGETEX"), portable: runtime.GOARCH != "amd64"}
 }
 
 // Templates are those to play with this server: all, or with a later one those

@@ -91,8 +91,9 @@ type Maker struct {
 	Base int64 // seconds since 1970 that absolute times are near
 	// Careful makes commands as their templates say. Otherwise some have an
 	// argument too many or too few, a wrong one, or an option twice.
-	Careful bool
-	next    int // for ids of streams
+	Careful  bool
+	portable bool // Garbled leaves out what is up to the processor
+	next     int  // for ids of streams
 }
 
 // Pick chooses one of them.

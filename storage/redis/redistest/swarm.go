@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -27,6 +28,23 @@ func (m *Maker) Some(templates []string) []string {
 // Garbled makes a command as Command does, and unless the Maker is careful mixes one in ten with another
 // of its name: options come in other orders and companies, and without their values.
 func (m *Maker) Garbled(templates []string) []string {
+	for {
+		if args := m.garbled(templates); !m.portable || !upToTheProcessor(args) {
+			return args
+		}
+	}
+}
+
+// upToTheProcessor says whether Redis answers a command otherwise elsewhere than on amd64, as Parlor does not: it has
+// another long double there, and 7.0 makes another integer of a timeout that fits none.
+func upToTheProcessor(args []string) bool {
+	name := strings.ToUpper(args[0])
+	huge := func(arg string) bool { f, _ := strconv.ParseFloat(arg, 64); return f >= 1e16 }
+	waits := name == "BLMOVE" || name[0] == 'B' && strings.Contains(name, "POP")
+	return strings.HasSuffix(name, "INCRBYFLOAT") || waits && slices.ContainsFunc(args, huge)
+}
+
+func (m *Maker) garbled(templates []string) []string {
 	template := m.Pick(templates...)
 	args := m.Command(template)
 	if m.Careful || m.R.IntN(10) != 0 {

@@ -144,7 +144,7 @@ func TestAFileThatCannotBeCompactedIsUnlisted(t *testing.T) {
 			given, err := c.GiveBack(noLimit)
 			if !c.file.holesHelp {
 				_ = sendAll(t, c.DB)
-			} else if err != nil || given < 1<<20 {
+			} else if err != nil || given < 1<<20*boltPage/int64(os.Getpagesize()) { // a folder in memory frees whole pages of the system's
 				t.Errorf("%d bytes were given back, error %v", given, err)
 			}
 		},

@@ -14,6 +14,9 @@ import (
 // A node comes back on a machine that has nothing of its table in memory, and reads it unasked. Then the system
 // takes it away again. Clients get what they have stored, and for a pipeline or a transaction the disk is not waited for key by key.
 func TestANodeWhoseTableIsOnTheDiskOnly(t *testing.T) {
+	if os.Getpagesize() != 4096 {
+		t.Skip("larger pages bring the next keys with them")
+	}
 	t.Parallel()
 	const keys, apart, pipeline = 12_000, 200, 28 // a leaf each
 	g := startGroup(t, 1, nil)

@@ -380,17 +380,30 @@ func watchSockets(t *testing.T, addr string) *atomic.Int64 {
 // inSockets is how many bytes the system keeps for a server at an address: what it has not read, and what its
 // clients have not taken. They count against a container's limit.
 func inSockets(addr string) (sum int64) {
-	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(addr).Port())
-	table, _ := os.ReadFile("/proc/net/tcp") // see proc_net(5)
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 4 && strings.HasSuffix(f[1], port) {
-			for queue := range strings.SplitSeq(f[4], ":") {
-				n, _ := strconv.ParseInt(queue, 16, 64)
-				sum += n
-			}
+	for _, f := range socketsAt(addr) {
+		for queue := range strings.SplitSeq(f[4], ":") {
+			n, _ := strconv.ParseInt(queue, 16, 64)
+			sum += n
 		}
 	}
 	return sum
+}
+
+// knocks says whether a server's socket waits for a client's window to open: nothing is on its way there any more.
+func knocks(addr string) bool {
+	return slices.ContainsFunc(socketsAt(addr), func(f []string) bool { return strings.HasPrefix(f[5], "04:") })
+}
+
+// socketsAt gives the fields of each socket of a server: see /proc/net/tcp in proc_net(5).
+func socketsAt(addr string) (sockets [][]string) {
+	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(addr).Port())
+	table, _ := os.ReadFile("/proc/net/tcp")
+	for line := range strings.Lines(string(table)) {
+		if f := strings.Fields(line); len(f) > 5 && strings.HasSuffix(f[1], port) {
+			sockets = append(sockets, f)
+		}
+	}
+	return sockets
 }
 
 // sharedLine reads no faster than a line that others use too.
@@ -464,7 +477,7 @@ func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
 		least, most   int64
 	}{
 		{m.resp, "GET k\r\n", 100 << 10, 512 << 10},
-		{m.http, "GET /v1/openapi.json HTTP/1.1\r\nHost: parlor\r\n\r\n", 12 << 10, 128 << 10},
+		{m.http, "GET /v1/openapi.json HTTP/1.1\r\nHost: parlor\r\n\r\n", 12 << 10, 192 << 10}, // a kernel may take two segments of 64 KB beyond the bound
 	} {
 		addr, request := door.addr, door.request
 		deaf := dialRaw(t, addr)
@@ -475,7 +488,7 @@ func TestTheSystemKeepsLittleForWhoDoesNotRead(t *testing.T) {
 		var kept, before int64
 		eventually(t, "the socket to be full", func() bool {
 			before, kept = kept, inSockets(addr)
-			return kept > door.least && kept == before
+			return kept > door.least && kept == before && knocks(addr)
 		})
 		if kept > door.most {
 			t.Errorf("%d KB wait in the socket of who has sent %q", kept>>10, request)

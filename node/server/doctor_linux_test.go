@@ -121,8 +121,9 @@ func TestANodeOnADiskThatHasFailedSaysSoAndCanBeLookedInto(t *testing.T) {
 	dir := t.TempDir()
 	disktest.Mount(t, "ext4", 256<<20, dir)
 	o := formedIn(t, dir)
-	if out, err := exec.Command("mount", "-o", "remount,abort", dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	out, _ := exec.Command("mount", "-o", "remount,abort", dir).CombinedOutput() // old kernels do it, and say that it has failed
+	if err := os.Mkdir(filepath.Join(dir, "trial"), 0o700); err == nil {
+		t.Fatalf("the disk still takes writes: %s", out)
 	}
 	if err := Run(t.Context(), o); err == nil || !strings.HasPrefix(err.Error(), fault.ReadOnly) {
 		t.Errorf("a start says %v", err)

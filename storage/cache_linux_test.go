@@ -8,10 +8,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
@@ -679,9 +681,9 @@ func TestWhoWaitsForTheDiskLeavesHisTurn(t *testing.T) {
 	})
 }
 
-// Kernels before 5.14 cannot be told to wait for a range.
-func TestPagesAreAwaitedOneByOne(t *testing.T) {
+func TestAnOldKernelWaitsForPagesToo(t *testing.T) {
 	t.Parallel()
+	withoutPopulate(t)
 	size := 64 * unix.Getpagesize()
 	f, err := os.Create(filepath.Join(t.TempDir(), "cold"))
 	if err != nil {
@@ -704,7 +706,27 @@ func TestPagesAreAwaitedOneByOne(t *testing.T) {
 	if (linuxPager{}).has(mapped, all) {
 		t.Skip("the temporary folder is in memory")
 	}
-	if awaitEach(mapped); !(linuxPager{}).has(mapped, all) {
+	if (linuxPager{}).await(mapped, all); !(linuxPager{}).has(mapped, all) {
 		t.Error("some are still on the disk only")
+	}
+}
+
+// withoutPopulate has the kernel answer the test's goroutine as those before 5.14 do: see seccomp(2).
+func withoutPopulate(t *testing.T) {
+	const load, unless, answer = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
+	const call, thirdArgument = 0, 32
+	filter := []unix.SockFilter{
+		{Code: load, K: call}, {Code: unless, K: unix.SYS_MADVISE, Jf: 3},
+		{Code: load, K: thirdArgument}, {Code: unless, K: unix.MADV_POPULATE_READ, Jf: 1},
+		{Code: answer, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EINVAL)},
+		{Code: answer, K: unix.SECCOMP_RET_ALLOW},
+	}
+	runtime.LockOSThread() // for good: the thread ends with its filter
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		t.Skip(err)
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program))); errno != 0 {
+		t.Skip("calls cannot be filtered here: ", errno)
 	}
 }

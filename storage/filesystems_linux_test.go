@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -134,4 +135,27 @@ func TestCompactingHasATableThatWasCopiedToBtrfsWrittenInPlace(t *testing.T) {
 	if CopiedOnWrite(to) {
 		t.Error("the new file is copied on write, too")
 	}
+}
+
+// The list of free pages would have to be written. That it cannot be says nothing against the table.
+func TestAnUnlistedTableOnADiskThatTakesNoWritesIsNotDamaged(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	disktest.Mount(t, "ext4", 64<<20, dir)
+	c := newCrowded(t)
+	c.rewrite()
+	copyFolder(t, c.crash(), dir)
+	if err := unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
+		t.Fatal(err)
+	}
+	_, inspected := Inspect(dir)
+	_, checked := Check(dir, CheckOptions{})
+	for _, err := range []error{inspected, checked} {
+		if !errors.Is(err, unix.EROFS) || errors.Is(err, ErrDamaged) {
+			t.Errorf("it says %v", err)
+		}
+	}
+	elsewhere := memDir(t)
+	copyFolder(t, dir, elsewhere)
+	c.whole(elsewhere)
 }

@@ -2,12 +2,12 @@ package resp
 
 import (
 	"math"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // defaultACLLog is how many refusals ACL LOG keeps unless told otherwise.
@@ -90,7 +90,7 @@ func aclLogCommand(s *session, args [][]byte) (command.Reply, error) {
 			s.server.acl.log.reset()
 			return command.OK, nil
 		}
-		v, err := strconv.ParseInt(string(args[2]), 10, 64)
+		v, err := redis.ParseInt(args[2])
 		if err != nil {
 			return command.Reply{}, command.ErrNotInteger
 		}

@@ -4,10 +4,10 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"sort"
-	"strconv"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // maxUserName is how long the name of a user may be, in bytes.
@@ -166,7 +166,7 @@ func aclGenPass(_ *session, args [][]byte) (command.Reply, error) {
 	}
 	if len(args) == 3 {
 		var err error
-		if bits, err = strconv.ParseInt(string(args[2]), 10, 64); err != nil {
+		if bits, err = redis.ParseInt(args[2]); err != nil {
 			return command.Reply{}, command.ErrNotInteger
 		}
 		if bits <= 0 || bits > 4096 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 func clientCommands() []local {
@@ -170,7 +171,7 @@ func clientListFilter(args [][]byte) (func(*session) bool, error) {
 	case option == "ID" && len(args) > 1:
 		ids := map[int64]bool{}
 		for _, a := range args[1:] {
-			id, err := strconv.ParseInt(string(a), 10, 64)
+			id, err := redis.ParseInt(a)
 			if err != nil || id <= 0 {
 				return nil, command.Errorf("ERR", "Invalid client ID")
 			}
@@ -220,7 +221,7 @@ func (s *session) killFilter(args [][]byte) (func(*session) bool, error) {
 		var filter func(*session) bool
 		switch strings.ToUpper(string(args[0])) {
 		case "ID":
-			id, err := strconv.ParseInt(value, 10, 64)
+			id, err := redis.ParseInt([]byte(value))
 			if err != nil || id <= 0 {
 				return nil, command.Errorf("ERR", "client-id should be greater than 0")
 			}
@@ -240,7 +241,7 @@ func (s *session) killFilter(args [][]byte) (func(*session) bool, error) {
 			}
 			filter = func(c *session) bool { u := c.user.Load(); return u != nil && u.name == value }
 		case "MAXAGE":
-			age, err := strconv.ParseInt(value, 10, 64)
+			age, err := redis.ParseInt([]byte(value))
 			if err != nil {
 				return nil, command.Errorf("ERR", "maxage is not an integer or out of range")
 			}
@@ -317,7 +318,7 @@ func clientUnblock(s *session, args [][]byte) (command.Reply, error) {
 	case len(args) == 4 && !strings.EqualFold(string(args[3]), "TIMEOUT"):
 		return command.Reply{}, command.Errorf("ERR", "CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 	}
-	id, err := strconv.ParseInt(string(args[2]), 10, 64)
+	id, err := redis.ParseInt(args[2])
 	if err != nil {
 		return command.Reply{}, command.ErrNotInteger
 	}

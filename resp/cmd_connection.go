@@ -6,6 +6,7 @@ import (
 
 	"github.com/parlorchat/parlor/resp/wire"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // redisVersion is the version of Redis whose behaviour clients may expect.
@@ -118,7 +119,7 @@ func (s *session) auth(args [][]byte) (command.Reply, error) {
 func (s *session) hello(args [][]byte) (command.Reply, error) {
 	proto := s.proto.Load()
 	if len(args) > 1 {
-		n, err := strconv.ParseInt(string(args[1]), 10, 64)
+		n, err := redis.ParseInt(args[1])
 		switch {
 		case err != nil:
 			return command.Reply{}, errProtoInt

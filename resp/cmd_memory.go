@@ -9,6 +9,7 @@ import (
 	"github.com/parlorchat/parlor/metric/memory"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 func memoryCommands() []local {
@@ -88,7 +89,7 @@ func (s *session) memoryUsage(args [][]byte) (command.Reply, error) {
 	switch {
 	case len(args) == 3:
 	case len(args) == 5 && strings.EqualFold(string(args[3]), "SAMPLES"):
-		n, err := strconv.ParseInt(string(args[4]), 10, 64)
+		n, err := redis.ParseInt(args[4])
 		if err != nil {
 			return command.Reply{}, command.ErrNotInteger
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 func serverCommands() []local {
@@ -90,7 +91,7 @@ func (s *session) waitDurable(args [][]byte) (command.Reply, error) {
 // args are how many are wanted and a timeout, neither of which is needed.
 func (s *session) confirmed(args [][]byte) (command.Reply, error) {
 	for i, a := range args {
-		n, err := strconv.ParseInt(string(a), 10, 64)
+		n, err := redis.ParseInt(a)
 		if err != nil {
 			return command.Reply{}, command.ErrNotInteger
 		}
@@ -106,7 +107,7 @@ func (s *session) confirmed(args [][]byte) (command.Reply, error) {
 }
 
 func positiveArg(arg []byte) (int64, error) {
-	n, err := strconv.ParseInt(string(arg), 10, 64)
+	n, err := redis.ParseInt(arg)
 	if err != nil || n < 0 {
 		return 0, command.Errorf("ERR", "value is out of range, must be positive")
 	}

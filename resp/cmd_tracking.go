@@ -4,10 +4,10 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // trackingSubcommands are those of CLIENT about keys that the client caches.
@@ -73,7 +73,7 @@ func (s *session) parseTracking(args [][]byte) (mode trackMode, prefixes []strin
 			if mode.redirect != 0 {
 				return mode, nil, command.Errorf("ERR", "A client can only redirect to a single other client")
 			}
-			if mode.redirect, err = strconv.ParseInt(string(args[i]), 10, 64); err != nil {
+			if mode.redirect, err = redis.ParseInt(args[i]); err != nil {
 				return mode, nil, command.ErrNotInteger
 			}
 			if s.server.session(mode.redirect) == nil {

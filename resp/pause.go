@@ -2,13 +2,13 @@ package resp
 
 import (
 	"math"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // pause holds up the commands of this node's clients, all or those that
@@ -126,7 +126,7 @@ func clientPause(s *session, args [][]byte) (command.Reply, error) {
 	if len(args) > 4 {
 		return command.Reply{}, command.ErrArity("client|pause")
 	}
-	ms, err := strconv.ParseInt(string(args[2]), 10, 64)
+	ms, err := redis.ParseInt(args[2])
 	switch {
 	case err != nil || ms > math.MaxInt64/int64(time.Millisecond)/2:
 		return command.Reply{}, command.Errorf("ERR", "timeout is not an integer or out of range")

@@ -2,12 +2,12 @@ package resp
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // What SLOWLOG keeps of a command.
@@ -169,11 +169,11 @@ func slowlogGet(s *session, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, errSubArity("SLOWLOG", args[1])
 	}
 	if len(args) == 3 {
-		v, err := strconv.Atoi(string(args[2]))
+		v, err := redis.ParseInt(args[2])
 		if err != nil || v < -1 {
 			return command.Reply{}, command.Errorf("ERR", "count should be greater than or equal to -1")
 		}
-		n = v
+		n = int(v)
 	}
 	var out []command.Reply
 	for _, e := range s.server.slow.last(n) {

@@ -53,6 +53,9 @@ func parseInt(b []byte) (int64, bool) {
 	return n, err == nil
 }
 
+// ParseInt reads an integer as every command of Redis does; the error is command.ErrNotInteger.
+func ParseInt(b []byte) (int64, error) { return intArg(b) }
+
 func intArg(b []byte) (int64, error) {
 	n, ok := parseInt(b)
 	if !ok {

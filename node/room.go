@@ -374,7 +374,10 @@ func withRoom(dir string, err error) error {
 	return fault.New(fault.NoSpace, fmt.Sprintf("the disk is full: make room on it%s, or make it larger, and start this node again, nothing is lost: %v", help, err))
 }
 
-// comesOf goes by the words, too: of a file that it could not make longer, bbolt passes on nothing else.
+// comesOf goes by bbolt's words, too: of a file that it could not make longer, that passes on nothing else.
 func comesOf(err error, cause syscall.Errno) bool {
-	return errors.Is(err, cause) || strings.Contains(err.Error(), ": "+cause.Error())
+	says := func(failure string) bool {
+		return strings.Contains(err.Error(), failure) && strings.Contains(err.Error(), cause.Error())
+	}
+	return errors.Is(err, cause) || says("file resize error: ") || says("file sync error: ")
 }

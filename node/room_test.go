@@ -90,11 +90,14 @@ func TestACheckpointBeginsWhenRowsFillTheirBudget(t *testing.T) {
 
 func TestAFileWithoutRoomComesWithAdvice(t *testing.T) {
 	for cause, advice := range map[syscall.Errno]string{syscall.ENOSPC: "make room", syscall.EDQUOT: "quota", syscall.EFBIG: "ulimit -f", syscall.EIO: ""} {
-		for _, err := range []error{cause, fmt.Errorf("file sync error: %s", cause)} { // the latter is bbolt's
+		for _, err := range []error{cause, fmt.Errorf("file sync error: %s", cause), fmt.Errorf("file resize error: truncate data.db: %s", cause)} { // the last two are bbolt's
 			said := withRoom(t.TempDir(), err).Error()
 			if strings.HasPrefix(said, "NOSPACE") != (advice != "") || !strings.Contains(said, advice) {
 				t.Errorf("of %q it says %q", err, said)
 			}
 		}
+	}
+	if other := fmt.Errorf("the table is damaged, and no copy can be made: %s", syscall.ENOSPC); withRoom(t.TempDir(), other) != other {
+		t.Error("an error that only mentions a full disk is taken for one")
 	}
 }

@@ -139,7 +139,7 @@ func TestCompactingHasATableThatWasCopiedToBtrfsWrittenInPlace(t *testing.T) {
 
 // The list of free pages would have to be written. That it cannot be says nothing against the table.
 func TestAnUnlistedTableOnADiskThatTakesNoWritesIsNotDamaged(t *testing.T) {
-	t.Parallel()
+	// Not in parallel: a process that another test starts may hold a file that was written, and the disk would be busy.
 	dir := t.TempDir()
 	disktest.Mount(t, "ext4", 64<<20, dir)
 	c := newCrowded(t)

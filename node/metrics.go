@@ -6,6 +6,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/parlorchat/parlor/metric"
+	"github.com/parlorchat/parlor/metric/memory"
 	"github.com/parlorchat/parlor/node/folder"
 )
 
@@ -106,6 +107,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_draining", func() float64 { return oneIf(n.Draining()) })
 	gauge("parlor_overlay_bytes", func() float64 { return float64(n.db.OverlayBytes()) })
 	gauge("parlor_table_recent_bytes", func() float64 { return float64(n.db.Stats().RecentBytes) })
+	gauge("parlor_swapped_bytes", func() float64 { return float64(memory.Swapped()) })
 	gauge("parlor_requests_waiting", func() float64 { count, _ := n.pending.load(); return float64(count) })
 	gauge("parlor_requests_waiting_bytes", func() float64 { _, bytes := n.pending.load(); return float64(bytes) })
 	gauge("parlor_table_damaged", func() float64 { return oneIf(n.damage() != "") })

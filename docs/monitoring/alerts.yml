@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: one in a hundred writes takes {{ $value }} s"
           do: "compare log appends, checkpoints and load of the nodes"
+      - alert: ParlorSwapped
+        expr: parlor_swapped_bytes > 32 * 1024 * 1024
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanize1024 }}B of its memory are in swap, and all its clients wait while a page comes back"
+          do: "docs/configuration.md, Memory"
       - alert: ParlorClockSkew
         expr: abs(parlor_peer_clock_skew_seconds) > 2
         for: 5m

@@ -63,7 +63,14 @@ tests:
       - {series: 'parlor_log_append_seconds_bucket{job="parlor", instance="b", le="+Inf"}', values: "0+100x40"}
       - {series: 'parlor_long_entry_seconds{job="parlor", instance="a"}', values: "0x28 3+60x10"}
       - {series: 'parlor_long_entry_seconds{job="parlor", instance="b"}', values: "3x40"}
+      - {series: 'parlor_swapped_bytes{job="parlor", instance="a"}', values: "0x20 200000000x20"}
+      - {series: 'parlor_swapped_bytes{job="parlor", instance="b"}', values: "2000000x40"}
     promql_expr_test:
+      - expr: ALERTS{alertname="ParlorSwapped", alertstate="firing"}
+        eval_time: 30m
+        exp_samples:
+          - labels: 'ALERTS{alertname="ParlorSwapped", alertstate="firing", instance="a", job="parlor", severity="warning"}'
+            value: 1
       - expr: ALERTS{alertname="ParlorLongEntry", alertstate="firing"}
         eval_time: 30m
         exp_samples:

@@ -22,6 +22,9 @@ func Available() uint64 { return field("/proc/meminfo", "MemAvailable") }
 // Resident is what this process holds.
 func Resident() uint64 { return field("/proc/self/status", "VmRSS") }
 
+// Swapped is what the system has moved of this process's memory to its swap space.
+func Swapped() uint64 { return field("/proc/self/status", "VmSwap") }
+
 // Limit is what this process may hold: all of the machine, or the limit of its
 // control groups or GOMEMLIMIT, if they are less.
 func Limit() uint64 { return least(Total(), cgroup.Memory(), ofRuntime()) }

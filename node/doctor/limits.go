@@ -16,6 +16,7 @@ type Limits struct {
 	AddressBytes uint64       `json:"address_bytes"` // how much it may map
 	MemoryBytes  uint64       `json:"memory_bytes"`  // 0: not known
 	FittedBytes  uint64       `json:"fitted_bytes"`  // MemoryBytes when the node started; 0: it is no node
+	SwappedBytes uint64       `json:"swapped_bytes"` // of its memory, now
 	Processors   int          `json:"processors"`
 	Threads      int          `json:"threads"` // GOMAXPROCS
 	Quota        cgroup.Quota `json:"quota"`
@@ -23,7 +24,7 @@ type Limits struct {
 
 // OwnLimits are those of this process, now.
 func OwnLimits() Limits {
-	l := Limits{MemoryBytes: memory.Limit(), Processors: runtime.NumCPU(), Threads: runtime.GOMAXPROCS(0), Quota: cgroup.Processors()}
+	l := Limits{MemoryBytes: memory.Limit(), SwappedBytes: memory.Swapped(), Processors: runtime.NumCPU(), Threads: runtime.GOMAXPROCS(0), Quota: cgroup.Processors()}
 	l.OpenFiles, l.FileBytes, l.AddressBytes = resourceLimits()
 	return l
 }
@@ -35,7 +36,8 @@ const (
 	shortFile      = 1 << 30
 	littleAddress  = 1 << 40
 	littleMemory   = 1 << 30
-	oftenThrottled = 0.01 // of the periods: that shows in a 99th percentile
+	muchSwapped    = 32 << 20 // the system takes a few megabytes that nobody misses
+	oftenThrottled = 0.01     // of the periods: that shows in a 99th percentile
 )
 
 // limits looks at those of the member, or else at this process's.
@@ -97,7 +99,12 @@ func (l Limits) memory() Finding {
 	if l.MemoryBytes < total {
 		f.Found += fmt.Sprintf("; %d MB for this container, service or process", l.MemoryBytes>>20)
 	}
+	if l.SwappedBytes >= 1<<20 {
+		f.Found += fmt.Sprintf("; %d MB of its own are swapped out", l.SwappedBytes>>20)
+	}
 	switch {
+	case l.SwappedBytes > muchSwapped:
+		f.Status, f.Advice = Warn, "keep it from being swapped (MemorySwapMax=0 in the unit, a container's --memory-swap as high as its --memory, or swapoff -a), and restart it: all clients wait while a page comes back"
 	case l.MemoryBytes < l.FittedBytes/10*9: // that of a virtual machine may come and go a little
 		f.Status, f.Advice = Warn, fmt.Sprintf("restart the node: it goes by the %d MB that it had at its start, and may run out of memory", l.FittedBytes>>20)
 	case l.MemoryBytes < littleMemory:

@@ -25,6 +25,8 @@ func TestTheLimitsOfANodeAreJudged(t *testing.T) {
 		{"little memory", "memory", Warn, func(l *Limits) { l.MemoryBytes, l.FittedBytes = gb/2, gb/2 }},
 		{"less than at the start", "memory", Warn, func(l *Limits) { l.FittedBytes = 8 * gb }},
 		{"more", "memory", OK, func(l *Limits) { l.FittedBytes = gb }},
+		{"a little swapped out", "memory", OK, func(l *Limits) { l.SwappedBytes = 2 << 20 }},
+		{"much", "memory", Warn, func(l *Limits) { l.SwappedBytes = 200 << 20 }},
 		{"one processor", "processors", Warn, func(l *Limits) { l.Processors, l.Threads = 1, 2 }},
 		{"half of one", "processors", Warn, func(l *Limits) { l.Quota.Processors = 0.5 }},
 		{"a quota that is met often", "processors", Warn, func(l *Limits) { l.Quota = cgroup.Quota{Processors: 2, Periods: 1000, Throttled: 50} }},

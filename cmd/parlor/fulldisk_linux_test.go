@@ -38,7 +38,7 @@ func TestTheDiskOfANodeFillsUp(t *testing.T) {
 	// What is written until the group has heard of it is much of so small a disk, and
 	// more must be left then than log and journal take.
 	small.serveArgs = append(small.serveArgs, "--disk-reserve", "14MB")
-	giveDisk(t, small, smallDisk)
+	giveDisk(t, small, small.dataDir, smallDisk)
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -53,18 +53,18 @@ func TestTheDiskOfANodeFillsUp(t *testing.T) {
 	f.nodeComesBack()
 }
 
-// giveDisk mounts a tmpfs on a node's data folder.
-func giveDisk(t *testing.T, m *member, options string) {
+// giveDisk mounts a tmpfs on a folder of a node.
+func giveDisk(t *testing.T, m *member, dir, options string) {
 	t.Helper()
-	if err := os.MkdirAll(m.dataDir, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("parlor-test", m.dataDir, "tmpfs", 0, options); err != nil {
+	if err := syscall.Mount("parlor-test", dir, "tmpfs", 0, options); err != nil {
 		t.Skipf("a file system of its own for a node takes root: %v", err)
 	}
 	t.Cleanup(func() {
 		_ = m.kill()
-		if err := syscall.Unmount(m.dataDir, 0); err != nil {
+		if err := syscall.Unmount(dir, 0); err != nil {
 			t.Errorf("unmounting: %v", err)
 		}
 	})
@@ -313,7 +313,7 @@ func TestTheDiskOfANodeRunsOutOfInodes(t *testing.T) {
 	t.Parallel()
 	g := layOutGroup(t, 1, nil)
 	m := g.members[0]
-	giveDisk(t, m, "size=512m,nr_inodes=500,mode=0700")
+	giveDisk(t, m, m.dataDir, "size=512m,nr_inodes=500,mode=0700")
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}

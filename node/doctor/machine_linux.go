@@ -17,6 +17,12 @@ type mount struct {
 	options           []string // of the mount and of the file system
 }
 
+func (m mount) String() string {
+	return fmt.Sprintf("%s at %s (%s)", m.fs, m.point, strings.Join(m.options, ","))
+}
+
+func (m mount) has(option string) bool { return slices.Contains(m.options, option) }
+
 // fileSystem looks at what the folder is on, and how it is mounted.
 func (p Patient) fileSystem(dir string) []Finding {
 	f := Finding{Check: "file system", Status: OK}
@@ -28,7 +34,7 @@ func (p Patient) fileSystem(dir string) []Finding {
 	if m.fs == "zfs" {
 		m.options = append(m.options, zfsProperties(m.source)...)
 	}
-	f.Found = fmt.Sprintf("%s at %s (%s)", m.fs, m.point, strings.Join(m.options, ","))
+	f.Found = m.String()
 	m.judge(&f, ext4Options(m.source))
 	if f.Status == OK && p.CopiedOnWrite {
 		f.Status, f.Found = Warn, f.Found+"; the table's file is copied on write, and may take twice its length and more"
@@ -37,9 +43,21 @@ func (p Patient) fileSystem(dir string) []Finding {
 	return []Finding{f}
 }
 
-// judge says what the kind and the options of a file system mean for data.
-func (m mount) judge(f *Finding, ext4 string) {
-	has := func(option string) bool { return slices.Contains(m.options, option) }
+// Hazard says whether a folder is on a file system that may lose what fsync has
+// acknowledged. It reads the table of mounts and nothing else, so a node can ask
+// at every start; what only a program or a measurement tells is left to Examine.
+func Hazard(dir string) (f Finding, found bool) {
+	m, err := mountOf(dir)
+	if err != nil {
+		return f, false
+	}
+	f = Finding{Check: "file system", Found: m.String()}
+	found = m.losesWrites(&f)
+	return f, found
+}
+
+// losesWrites judges a file system that is not to be trusted with data, and leaves f alone for any other.
+func (m mount) losesWrites(f *Finding) bool {
 	switch {
 	case strings.HasPrefix(m.fs, "nfs"), m.fs == "cifs", m.fs == "smb3", m.fs == "9p":
 		f.Status, f.Advice = Fail, "use a disk of this machine: over a network file system neither locks nor fsync are to be relied on"
@@ -49,8 +67,20 @@ func (m mount) judge(f *Finding, ext4 string) {
 		f.Status, f.Advice = Fail, "this is memory: everything is gone when the machine stops"
 	case m.fs == "overlay":
 		f.Status, f.Advice = Warn, "this is a container's own layer, which goes away with the container: mount a volume for the data folder"
-	case has("nobarrier"), has("barrier=0"):
+	case m.has("nobarrier"), m.has("barrier=0"), m.has("fsync_mode=nobarrier"):
 		f.Status, f.Advice = Fail, "mount it without nobarrier: a power cut would corrupt the data"
+	default:
+		return false
+	}
+	return true
+}
+
+// judge says what the kind and the options of a file system mean for data.
+func (m mount) judge(f *Finding, ext4 string) {
+	if m.losesWrites(f) {
+		return
+	}
+	switch has := m.has; {
 	case has("ro"), has("emergency_ro"), has("shutdown"): // from Linux 6.15 on, an ext4 that has failed goes on saying rw
 		f.Status, f.Advice = Fail, "it is mounted read-only: the disk may be broken, look at dmesg"
 	case m.fs == "zfs" && has("sync=disabled"):
@@ -63,6 +93,8 @@ func (m mount) judge(f *Finding, ext4 string) {
 		f.Status, f.Advice = Warn, "mount it with data=ordered, the default"
 	case m.fs == "ext4" && strings.Contains(ext4, "fast_commit"):
 		f.Status, f.Advice = Warn, "tune2fs -O ^fast_commit: this feature of ext4 has lost data after power cuts"
+	case !slices.Contains([]string{"ext4", "xfs", "btrfs", "zfs"}, m.fs):
+		f.Status, f.Advice = Warn, "take ext4 or XFS: what a power cut leaves of the data on "+m.fs+" is not tested"
 	}
 }
 

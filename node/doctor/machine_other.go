@@ -6,6 +6,9 @@ package doctor
 
 func (Patient) fileSystem(string) []Finding { return []Finding{skipped("file system")} }
 
+// Hazard finds none.
+func Hazard(string) (f Finding, found bool) { return f, false }
+
 func clockSource() []Finding { return []Finding{skipped("clock")} }
 
 func resourceLimits() (openFiles, fileBytes, addressBytes uint64) { return 0, 0, 0 }

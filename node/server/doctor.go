@@ -110,3 +110,16 @@ func hear(p *doctor.Patient, status node.Status) {
 		p.Peers[m.ID], p.Answers[m.ID] = m.Cluster, m.Reachable
 	}
 }
+
+// warnOfFileSystems tells the operator who has not asked the doctor what he would
+// otherwise learn after a power cut. The node runs all the same: to try it out, any folder will do.
+func (s *server) warnOfFileSystems() {
+	for _, dir := range []string{s.o.Dir, folder.Apart(s.o.Dir, folder.Log), folder.Apart(s.o.Dir, folder.Table)} {
+		if dir == "" {
+			continue
+		}
+		if f, found := doctor.Hazard(dir); found {
+			s.log.Warn("acknowledged writes may be lost on this file system", "dir", dir, "found", f.Found, "do", f.Advice)
+		}
+	}
+}

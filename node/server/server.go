@@ -79,6 +79,7 @@ func Run(ctx context.Context, o Options) error {
 		}
 		return err
 	}
+	s.warnOfFileSystems()
 	return s.run(ctx)
 }
 

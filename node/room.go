@@ -361,6 +361,10 @@ func withRoom(dir string, err error) error {
 		return fault.New(fault.NoSpace, fmt.Sprintf("this user's quota on the disk is used up: raise it, and start this node again, nothing is lost: %v", err))
 	case comesOf(err, syscall.EFBIG):
 		return fault.New(fault.NoSpace, fmt.Sprintf("a file may not be as large as it has to: lift the limit (ulimit -f, LimitFSIZE=) or use another file system, and start this node again, nothing is lost: %v", err))
+	case errors.Is(err, storage.ErrOutgrown):
+		return fault.New(fault.NoSpace, fmt.Sprintf("the table has filled the address space that it was given at the start: start this node again, which gives it twice its size, nothing is lost: %v", err))
+	case errors.Is(err, storage.ErrUnmapped):
+		return fault.New(fault.NoSpace, fmt.Sprintf("the table needs more address space: lift the limit (ulimit -v, LimitAS=), and start this node again, nothing is lost: %v", err))
 	case !comesOf(err, syscall.ENOSPC):
 		return err // without asking a disk that may hang
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 )
 
@@ -95,6 +96,11 @@ func TestAFileWithoutRoomComesWithAdvice(t *testing.T) {
 			if strings.HasPrefix(said, "NOSPACE") != (advice != "") || !strings.Contains(said, advice) {
 				t.Errorf("of %q it says %q", err, said)
 			}
+		}
+	}
+	for cause, advice := range map[error]string{storage.ErrOutgrown: "start this node again", storage.ErrUnmapped: "ulimit -v"} {
+		if said := withRoom(t.TempDir(), fmt.Errorf("data.db: %w", cause)).Error(); !strings.HasPrefix(said, "NOSPACE") || !strings.Contains(said, advice) {
+			t.Errorf("of %q it says %q", cause, said)
 		}
 	}
 	if other := fmt.Errorf("the table is damaged, and no copy can be made: %s", syscall.ENOSPC); withRoom(t.TempDir(), other) != other {

@@ -270,7 +270,7 @@ func TestStorageErrorIsFatal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Write(Meta{Index: 200}); err == nil || len(fatal) != 1 || !errors.Is(err, fatal[0]) {
+	if err := c.Write(Meta{Index: 200}); err == nil || len(fatal) != 1 || !errors.Is(err, fatal[0]) || !errors.Is(err, ErrOutgrown) {
 		t.Fatalf("error %v, fatal %v", err, fatal)
 	}
 	c.Release()

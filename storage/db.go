@@ -40,7 +40,7 @@ type Options struct {
 	// or a snapshot of another group is refused. "": not checked.
 	ClusterID string
 	// MapSize is how much address space the data file is given, in bytes; it
-	// cannot grow beyond. 0: 256 GB.
+	// cannot grow beyond. 0: 256 GB, or a quarter of ulimit -v at most.
 	MapSize int64
 	// ReaderLifetime is the longest time that a Snapshot can be used. 0: 30 s.
 	ReaderLifetime time.Duration

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -43,11 +42,7 @@ var (
 	metaWarning = []byte("warning") // the same, of a draft that a loose one may follow
 )
 
-const (
-	minMapSize     = 64 << 20
-	defaultMapSize = 256 << 30
-	lockTimeout    = 5 * time.Second
-)
+const lockTimeout = 5 * time.Second
 
 // Meta is what a checkpoint is filed under in the raft log.
 type Meta struct {
@@ -136,11 +131,14 @@ func openFile(path string, want int64) (*file, error) {
 		if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
-		// The address space may be limited (ulimit -v): make do with less.
-		if !errors.Is(err, syscall.ENOMEM) || size == least {
-			return nil, fmt.Errorf("opening data file %s: %w", path, err)
+		if errors.Is(err, syscall.ENOMEM) {
+			if size > least { // make do with less
+				size = max(size/2, least)
+				continue
+			}
+			err = fmt.Errorf("%w: %w", ErrUnmapped, err)
 		}
-		size = max(size/2, least)
+		return nil, fmt.Errorf("opening data file %s: %w", path, err)
 	}
 }
 
@@ -182,18 +180,6 @@ func boltOptions(mapSize int64) *bbolt.Options {
 	o.InitialMmapSize = int(mapSize)
 	o.MaxSize = int(mapSize)
 	return o
-}
-
-// mapSizeOr is the map size asked for, or the default for this machine.
-func mapSizeOr(want int64) int64 {
-	switch {
-	case want > 0:
-		return want
-	case strconv.IntSize == 32:
-		return 1 << 30
-	default:
-		return defaultMapSize
-	}
 }
 
 // createFile makes an empty data file at path. A crash leaves either none or

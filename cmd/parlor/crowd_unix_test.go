@@ -29,15 +29,7 @@ func TestACrowdDoesNotBringANodeDown(t *testing.T) {
 	t.Parallel()
 	g := layOutGroup(t, 3, demoSite())
 	crowded := g.members[0]
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	crowded.program = filepath.Join(g.dir, "with-few-files")
-	script := fmt.Sprintf("#!/bin/sh\nulimit -n 200\nexec '%s' \"$@\"\n", exe)
-	if err := os.WriteFile(crowded.program, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	ulimit(t, crowded, "-n 200")
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -129,5 +121,19 @@ func TestBrowsersHaveRoomOfTheirOwn(t *testing.T) {
 	})
 	if got := refusalAt(t, m.resp, "QUIT\r\n"); got != "+OK\r\n" {
 		t.Errorf("a client of the Redis protocol is told %q", got)
+	}
+}
+
+// ulimit has a node run under the limit that these arguments set.
+func ulimit(t *testing.T, m *member, arguments string) {
+	t.Helper()
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.program = filepath.Join(t.TempDir(), "limited")
+	script := fmt.Sprintf("#!/bin/sh\nulimit %s\nexec '%s' \"$@\"\n", arguments, exe)
+	if err := os.WriteFile(m.program, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -133,6 +134,9 @@ func ulimit(t *testing.T, m *member, arguments string) {
 	}
 	m.program = filepath.Join(t.TempDir(), "limited")
 	script := fmt.Sprintf("#!/bin/sh\nulimit %s\nexec '%s' \"$@\"\n", arguments, exe)
+	// A process that is forked meanwhile would have the script open for writing, and it could not be run.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(m.program, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -4,10 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 )
 
@@ -21,18 +17,9 @@ func TestATableLeavesItsNodeAddressSpace(t *testing.T) {
 	if err := g.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	process, _ := m.process()
-	maps, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(process.Pid), "maps"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var mapped uint64
-	for _, line := range regexp.MustCompile(`(?m)^.*/data\.db$`).FindAllString(string(maps), -1) {
-		var from, to uint64
-		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil {
-			t.Fatalf("%s: %v", line, err)
-		}
-		mapped += to - from
+	var mapped int64
+	for _, part := range m.tableMaps(t) {
+		mapped += int64(part.Len)
 	}
 	if mapped != 8<<30 {
 		t.Errorf("the table has %d MB of the address space", mapped>>20)

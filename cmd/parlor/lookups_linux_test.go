@@ -95,26 +95,35 @@ func (m *member) diskWaits(t *testing.T, line string, n int, number func(i int) 
 	return int(gauges(t.Context(), m)[metric] - before), took
 }
 
-// pageOut is forgetTable for a node that runs.
-func (m *member) pageOut(t *testing.T) {
+// tableMaps gives where in its address space a running node has its data file.
+func (m *member) tableMaps(t *testing.T) (found []unix.RemoteIovec) {
 	t.Helper()
 	p, _ := m.process()
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid))
 	if err != nil {
 		t.Fatal(err)
 	}
+	for line := range strings.Lines(string(maps)) {
+		var from, to uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err == nil && strings.HasSuffix(line, "/data.db\n") {
+			found = append(found, unix.RemoteIovec{Base: from, Len: int(to - from)})
+		}
+	}
+	return found
+}
+
+// pageOut is forgetTable for a node that runs.
+func (m *member) pageOut(t *testing.T) {
+	t.Helper()
+	p, _ := m.process()
 	process, err := unix.PidfdOpen(p.Pid, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Close(process)
-	for line := range strings.Lines(string(maps)) {
-		var from, to uintptr
-		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil || !strings.HasSuffix(line, "/data.db\n") {
-			continue
-		}
-		for ; from < to; from += 1 << 30 { // a call does less than 2 GB
-			part := unix.RemoteIovec{Base: from, Len: int(min(to-from, 1<<30))}
+	for _, mapped := range m.tableMaps(t) {
+		for at := 0; at < mapped.Len; at += 1 << 30 { // a call does less than 2 GB
+			part := unix.RemoteIovec{Base: mapped.Base + uintptr(at), Len: min(mapped.Len-at, 1<<30)}
 			if _, _, errno := unix.Syscall6(unix.SYS_PROCESS_MADVISE, uintptr(process), uintptr(unsafe.Pointer(&part)), 1, unix.MADV_PAGEOUT, 0, 0); errno != 0 {
 				t.Fatalf("taking the table's pages from the node: %v", errno)
 			}

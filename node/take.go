@@ -35,12 +35,15 @@ func (p *pending) take(dst []byte, most load) (out []byte, items int, taken load
 	defer p.mu.Unlock()
 	p.carried = true
 	into := portion{data: dst}
-	if p.way.saturated() || !p.way.owed && !p.loads.all().minus(p.way.loads.all()).within(most) {
+	if !p.way.owed && !p.loads.all().minus(p.way.loads.all()).within(most) {
 		p.takeAhead(&into, most.half())
 	}
 	ahead := into.items
 	full := p.takeInOrder(&into, most)
 	p.way.owed = full && into.items == ahead
+	if p.way.saturated() { // be it only by this portion: bulk has no use for the rest of it
+		p.takeAhead(&into, most)
+	}
 	if into.items > 0 && p.untaken() > 0 {
 		p.signal() // whoever takes next finds more
 	}

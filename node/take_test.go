@@ -121,6 +121,15 @@ func TestNobodyIsPassedWhileAllFit(t *testing.T) {
 	}
 }
 
+func TestAWritePassesBulkThatTheWindowHasJustStopped(t *testing.T) {
+	p := newPending([16]byte{}, 1, table(), Limits{}.withDefaults())
+	p.narrow(load{bytes: 1000, commands: 1})
+	p.add(append(bulkOf(3, request(1)), request(1)), time.Time{})
+	if got := takeNumbers(t, p.take, load{bytes: 1000, commands: 4}); !slices.Equal(got, []uint64{1, 2, 4}) {
+		t.Errorf("taken as %v", got)
+	}
+}
+
 func TestBulkLeavesRoomForOthers(t *testing.T) {
 	p := newPending([16]byte{}, 1, table(), Limits{WaitingRequests: reserveShare}.withDefaults())
 	p.add(bulkOf(reserveShare, request(1)), time.Time{})

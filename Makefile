@@ -128,8 +128,11 @@ mixed: ## upgrades under load, in every order, with steps back: from the commit 
 damage: ## every byte of a log cut off, every bit turned over, every crash twice
 	PARLOR_DAMAGE=1 go test ./raftfsm ./storage -run 'CutOff|TurnsOver|TurnOver|CrashesAtAnyPoint|IsSound|Proofreader' -count=1 -timeout 60m -v
 
+properties: ## each property test again and again for SECONDS=60 (PACKAGES=./...): finds the case that fails one run of CI in a hundred
+	testdata/properties.sh $(or $(SECONDS),60) $(or $(PACKAGES),./...)
+
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden differential mob redis-suite portable transcript bench figures fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
+.PHONY: help build release demo test long check race shaken web golden differential mob redis-suite portable transcript bench figures properties fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

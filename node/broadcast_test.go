@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // heard collects broadcasts.
@@ -171,7 +172,7 @@ func TestAMemberKnowsThatItHasMissedBroadcasts(t *testing.T) {
 		tells.book.Announce(other, address)
 		g.members[2].book.Announce(other, address)
 	}
-	findAt(freeAddress(t))
+	findAt(ports.Node.Free(t))
 	lose("meanwhile")
 	findAt(address)
 	g.wait("word of it", func() bool { return missed.Load() == 1 })

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // Two followers do not reach each other for a while. What one says is heard by the other all the
@@ -26,7 +28,7 @@ func TestBroadcastsTakeADetour(t *testing.T) {
 	}
 	say()
 	address := tells.book.Find(other)
-	tells.book.Announce(other, freeAddress(t))
+	tells.book.Announce(other, ports.Node.Free(t))
 	say()
 	g.wait("the detour to be kept", func() bool { return tells.broadcasts.detour(other) != "" })
 	say()

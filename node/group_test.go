@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // The tests of this package run real members: TLS on loopback ports, raft
@@ -134,31 +134,10 @@ func (g *group) options(dir string) Options {
 func (g *group) newcomer(dir string) Options {
 	o := g.options(dir)
 	if o.Listen == "" { // or tune has chosen both
-		o.Cluster = freeAddress(g.t)
+		o.Cluster = ports.Node.Free(g.t)
 	}
 	return o
 }
-
-// freeAddress gives an address on which nothing listens. A member listens anew on
-// the port that it was formed with, so it is below those that the system gives to
-// connections, one of which would have it now and then; and above those of the
-// tests of cmd/parlor.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	const first, ports = 31_000, 1700
-	for range ports {
-		addr := fmt.Sprintf("127.0.0.1:%d", first+(uint32(os.Getpid())*97+portRound.Add(1))%ports)
-		if ln, err := net.Listen("tcp", addr); err == nil {
-			must(t, ln.Close())
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
-// portRound makes the members of one run take different ports.
-var portRound atomic.Uint32
 
 // testWriter writes a log to the test's, as long as the test runs.
 type testWriter struct{ t testing.TB }

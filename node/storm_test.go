@@ -21,6 +21,7 @@ import (
 	"github.com/parlorchat/parlor/node/transport"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // storm is a group of whole members on a wire like that of transport/simulation, where table, log and clients are models.
@@ -134,7 +135,7 @@ func (s *storm) supervise() {
 			}
 			s.ended.Delete(m.opt.Dir)
 			if rand.N(8) == 0 && s.moves.Swap(false) {
-				s.members[i] = s.startAt(m.opt.Dir, freeAddress(s.t))
+				s.members[i] = s.startAt(m.opt.Dir, ports.Node.Free(s.t))
 			} else {
 				s.restart(i, m.opt.Dir)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/parlorchat/parlor/node/server"
 	"github.com/parlorchat/parlor/testdata/long"
+	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/parlorchat/parlor/web"
 	"github.com/parlorchat/parlor/web/webtest"
 )
@@ -48,7 +48,7 @@ type member struct {
 func startMember(t *testing.T) *member {
 	t.Helper()
 	m := &member{t: t, o: server.Options{
-		Dir: t.TempDir(), HTTP: "127.0.0.1:0", RESP: "127.0.0.1:0", Cluster: freeAddress(t),
+		Dir: t.TempDir(), HTTP: ports.Web.Free(t), RESP: "127.0.0.1:0", Cluster: ports.Web.Free(t),
 		Demo: "demo", Seed: shop, NoRateLimits: true, Log: slog.New(slog.DiscardHandler),
 	}}
 	formed, err := server.Form(context.Background(), m.o)
@@ -59,18 +59,6 @@ func startMember(t *testing.T) *member {
 	m.start()
 	t.Cleanup(func() { m.stop() })
 	return m
-}
-
-// freeAddress is an address that nobody listens on. The cluster's address is
-// kept in the data folder, so that it has to be known before.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
 }
 
 func (m *member) start() {
@@ -155,7 +143,7 @@ func TestWidgetOnACustomersPage(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 	m := startMember(t)
-	dead := "http://" + freeAddress(t)
+	dead := "http://" + ports.Web.Free(t)
 	hosts := []string{dead, m.url}
 	snippet, err := web.Snippet("demo", hosts)
 	if err != nil {

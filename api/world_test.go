@@ -90,7 +90,7 @@ func newRealWorld(t *testing.T, change ...func(*api.Config)) *world {
 	opts := node.Options{
 		Dir: filepath.Join(t.TempDir(), "member"), Cluster: "127.0.0.1:0", Table: command.NewTable(redis.Commands(), core.Commands()),
 		Fatal:  func(err error) { t.Errorf("fatal: %v", err) },
-		Limits: node.Limits{SegmentBytes: 4 << 20},
+		Limits: node.Limits{SegmentBytes: 4 << 20, TableMap: 16 << 30},
 	}
 	if _, err := node.Init(t.Context(), opts); err != nil {
 		t.Fatal(err)

@@ -114,6 +114,7 @@ type Limits struct {
 	ScrubBytes      int64         // of the table that all members compare per second; default 1 MiB
 	DiskFree        int64         // of each disk, to be free: below it the group takes only what makes room; default a tenth, at most 2 GiB; below 0: whatever
 	TableQuota      int64         // that the table may hold, else the same; default 0: what fits
+	TableMap        int64         // of address space for the table, which it cannot outgrow; default 0: more than its disk. For many members in one process
 	Ballast         int64         // of a file that only takes room, to be deleted on a full disk; default 0: none; below 0: a hundredth of the disk, at most 256 MiB
 	SegmentBytes    int           // of a file of the log; default 64 MiB, at most 1/64 of the disk
 

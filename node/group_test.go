@@ -122,7 +122,7 @@ func (g *group) options(dir string) Options {
 			Commit: 5 * time.Millisecond, Stable: 20 * time.Millisecond, Housekeep: slowness * 20 * time.Millisecond,
 			Tick: 50 * time.Millisecond, Handover: time.Second,
 		},
-		Limits: Limits{SegmentBytes: 4 << 20},
+		Limits: Limits{SegmentBytes: 4 << 20, TableMap: 16 << 30},
 	}
 	if g.tune != nil {
 		g.tune(&o)

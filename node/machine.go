@@ -71,10 +71,10 @@ func (n *Node) openTable() (err error) {
 	}()
 	dir := filepath.Join(n.opt.Dir, folder.Table)
 	n.db, err = storage.Open(dir, storage.Options{
-		ClusterID: n.id.ClusterID, Fatal: n.tableFailed, Logger: n.log,
+		ClusterID: n.id.ClusterID, Fatal: n.tableFailed, Logger: n.log, MapSize: n.opt.Limits.TableMap,
 		OverlayBudget: n.opt.Limits.OverlayBytes, OverlayHard: n.opt.Limits.OverlayHard,
 		LookedUp: keyspace.LookedUp, InOrder: keyspace.InOrder, Appended: keyspace.Appended, StreamRate: streamRate,
-		Disk: folder.TableDisk(n.opt.disk, dir), Reading: n.opt.Reading, WarmBytes: int64(n.opt.memory / 2),
+		Disk: folder.TableDisk(n.opt.disk, dir), Reading: n.opt.Reading, Memory: int64(n.opt.memory), WarmBytes: int64(n.opt.memory / 2),
 	})
 	return err
 }

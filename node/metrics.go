@@ -124,6 +124,7 @@ func (n *Node) gauges(set *metrics.Set) {
 	gauge("parlor_alarms", func() float64 { return float64(len(n.Alarms())) })
 	gauge("parlor_alarm_raised", func() float64 { return oneIf(n.alarmOf(n.id.NodeID) != "") }) // by this member
 	gauge("parlor_table_bytes", func() float64 { return float64(n.db.Stats().FileBytes) })
+	gauge("parlor_table_map_bytes", func() float64 { return float64(n.db.Stats().MapBytes) })
 	gauge("parlor_table_disk_bytes", func() float64 { return float64(n.db.Stats().TakenBytes) })
 	gauge("parlor_table_free_pages", func() float64 { return float64(n.db.Stats().FreePages) })
 	gauge("parlor_checkpoint_running", func() float64 { return oneIf(n.db.Stats().Checkpointing) })

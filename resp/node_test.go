@@ -77,7 +77,7 @@ func nodeOptions(t *testing.T) node.Options {
 		Table:  command.NewTable(redis.Commands(), core.Commands()),
 		Fatal:  func(err error) { t.Error(err) },
 		Timing: node.Timing{Handover: 100 * time.Millisecond}, // else as patient as in use: the machine may be busy
-		Limits: node.Limits{SegmentBytes: 4 << 20},
+		Limits: node.Limits{SegmentBytes: 4 << 20, TableMap: 16 << 30},
 	}
 }
 

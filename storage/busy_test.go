@@ -214,6 +214,7 @@ func TestEverythingAtTheSameTime(t *testing.T) {
 	beside := opt
 	beside.Crash = b.point
 	beside.Disk = func() Disk { return Disk{Total: 1, Free: rand.Int64N(2) << 30} } // there is room, or there is none
+	beside.Memory = rand.Int64N(2) << 12                                            // garbage has to wait at times, or never
 	b.db = openDB(t, b.dir, beside)
 	b.db.hasty.Add(1) // no breaks
 

@@ -463,7 +463,7 @@ func (w *writing) stepGarbage() error {
 	for left := w.garbageBudget(); left > 0; {
 		started := time.Now()
 		removed, err := w.db.removeGarbage(min(left, w.db.garbageMost()))
-		if err != nil || !w.db.garbageLeft.Load() {
+		if err != nil || removed == 0 || !w.db.garbageLeft.Load() {
 			return err
 		}
 		left -= removed

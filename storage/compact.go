@@ -30,6 +30,8 @@ const (
 	copyShare = 4
 	// compactRetry is how long one that failed is not tried again by itself.
 	compactRetry = 10 * time.Minute
+	// ventureRetry is the same for a copy that was begun without room for all rows. It may fill the disk in vain.
+	ventureRetry = 6 * time.Hour
 	// compactBytes of free pages at most, and compactPart of the disk, are enough.
 	compactBytes = 256 << 20
 	compactPart  = 8
@@ -56,8 +58,21 @@ func (db *DB) manyFree() int64 {
 	return orDefault(db.opt.CompactBytes, db.opt.Disk().part(compactPart, compactBytes))
 }
 
+// freePerMemory is how many times the process's memory may be free pages. bbolt keeps the number of each in a map,
+// and in three lists while it writes them down: up to 16 MB for each gigabyte, so a quarter of the memory.
+const freePerMemory = 16
+
+// tooManyFree says whether the free pages take as much memory as they may.
+func (db *DB) tooManyFree() bool {
+	_, free := db.fileUse()
+	return db.opt.Memory > 0 && free/freePerMemory >= db.opt.Memory
+}
+
 // worthCompacting says whether enough of the data file is free. The caller holds disk.
 func (db *DB) worthCompacting() bool {
+	if db.tooManyFree() {
+		return true
+	}
 	used, free := db.fileUse()
 	share := compactShare
 	if db.collecting && db.garbageLeft.Load() {
@@ -81,6 +96,9 @@ func (db *DB) considerCompaction() {
 	}
 	if !db.compaction.CompareAndSwap(false, true) {
 		return
+	}
+	if db.tooManyFree() {
+		db.opt.Logger.Warn("the free pages of the data file take a quarter of the memory: what was deleted stays in it until it is compacted. With more memory that is needed less often")
 	}
 	f := db.file
 	db.work.Go(func() {
@@ -127,7 +145,7 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 		return nil, err
 	}
 	used, free := db.fileUse()
-	if err := db.makeRoom(db.copyTakes(used)); err != nil {
+	if err := db.makeRoomForCopy(used); err != nil {
 		return nil, err
 	}
 	started := time.Now()
@@ -163,6 +181,34 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 // used. The copy takes less, as a rule; what is left over lets others write beside it.
 func (db *DB) copyTakes(used int64) int64 {
 	return used + db.opt.Disk().part(sparePart, spareBytes)
+}
+
+// makeRoomForCopy is makeRoom for a compaction, which may venture to make do with what there is.
+func (db *DB) makeRoomForCopy(used int64) error {
+	err := db.makeRoom(db.copyTakes(used))
+	if !errors.Is(err, ErrNoRoom) || !db.venture() {
+		return err
+	}
+	if _, err := db.GiveBack(noLimit); err != nil {
+		return err
+	}
+	return db.spare(0)
+}
+
+// venture says whether to begin a copy though the disk has no room for all rows. That is when garbage
+// waits for it: the copy leaves garbage out, and nobody knows beforehand how much that is.
+func (db *DB) venture() bool {
+	if !db.garbageLeft.Load() || !db.tooManyFree() {
+		return false
+	}
+	db.mu.RLock()
+	f := db.file
+	db.mu.RUnlock()
+	if time.Since(f.ventured) < ventureRetry {
+		return false
+	}
+	f.ventured = time.Now()
+	return true
 }
 
 // spareAtBest is spare for a disk without what the table can give back, and without files that

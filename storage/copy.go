@@ -11,14 +11,15 @@ import (
 )
 
 // rowCopy is a data file in the making: the rows of another one, in order,
-// step by step. Nothing of it counts before seal.
+// step by step, without most of its garbage. Nothing of it counts before seal.
 type rowCopy struct {
 	path     string
 	bolt     *bbolt.DB
 	file     *os.File // the same file, to have it written to the disk
 	cache    *pageCache
-	next     []byte // the first key not yet copied; nil: none was
-	done     bool   // every row was
+	next     []byte   // the first key not yet copied; nil: none was
+	done     bool     // every row was
+	garbage  [][]byte // see garbagePrefixes; those that the copy has not passed yet
 	rows     int64
 	size     int64 // of these rows
 	unsynced int64 // bytes written since the system was asked to bring them to the disk
@@ -55,20 +56,30 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 		return 0, nil
 	}
 	var next []byte
-	rows := 0
-	err = c.update(func(into *rowWriter) error {
+	rows, leaps := 0, 0
+	err = c.update(func(into *rowWriter) (err error) {
+		if c.next == nil {
+			if c.garbage, err = garbagePrefixes(b.rows.bucket, b.file.cache); err != nil {
+				return err
+			}
+		}
 		from := b.rows.Cursor(patience{})
-		k, v := from.Seek(c.next)
-		for ; k != nil; k, v = from.Next() {
-			if rows >= most.rows || size >= most.bytes {
+		for k, v := from.Seek(c.next); k != nil; {
+			if rows+leaps >= most.rows || size >= most.bytes {
 				next = bytes.Clone(k)
 				return nil
+			}
+			if end := c.endOfGarbage(k); end != nil {
+				k, v = from.Seek(end)
+				leaps++
+				continue
 			}
 			if err := into.put(k, v); err != nil {
 				return err
 			}
 			rows++
 			size += int64(len(k) + len(v))
+			k, v = from.Next()
 		}
 		return nil
 	})
@@ -78,6 +89,17 @@ func (c *rowCopy) step(b *base, most steps) (size int64, err error) {
 	c.next, c.done = next, next == nil
 	c.rows, c.size = c.rows+int64(rows), c.size+size
 	return size, c.written(size)
+}
+
+// endOfGarbage gives the key up to which all rows are garbage, from this one on; nil if it is not known to be any.
+// It is asked for keys in order.
+func (c *rowCopy) endOfGarbage(key []byte) []byte {
+	for ; len(c.garbage) > 0 && bytes.Compare(c.garbage[0], key) <= 0; c.garbage = c.garbage[1:] {
+		if bytes.HasPrefix(key, c.garbage[0]) {
+			return EndOf(c.garbage[0])
+		}
+	}
+	return nil
 }
 
 // mirror brings rows that are written to the copied file into the part of the

@@ -40,7 +40,7 @@ type Options struct {
 	// or a snapshot of another group is refused. "": not checked.
 	ClusterID string
 	// MapSize is how much address space the data file is given, in bytes; it
-	// cannot grow beyond. 0: 256 GB, or a quarter of ulimit -v at most.
+	// cannot grow beyond. 0: twice the Disk or more, from 256 GB to 16 TB; a quarter of ulimit -v at most.
 	MapSize int64
 	// ReaderLifetime is the longest time that a Snapshot can be used. 0: 30 s.
 	ReaderLifetime time.Duration
@@ -85,6 +85,9 @@ type Options struct {
 	// WarmBytes is up to which size the data file is read into the system's memory
 	// after Open, in the background and on Linux. 0: it is not.
 	WarmBytes int64
+	// Memory is how many bytes the process may hold. With 16 times as many of free pages the
+	// file is compacted, however large it is, and garbage waits for that. 0: not known.
+	Memory int64
 	// Disk tells the size of the file system that the table is on, and what is
 	// free. nil: it is not known.
 	Disk func() Disk
@@ -125,7 +128,13 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	o.MapSize = max(mapSizeOr(o.MapSize), minMapSize)
+	if o.Disk == nil {
+		o.Disk = func() Disk { return Disk{} }
+	}
+	if o.MapSize <= 0 {
+		o.MapSize = mapSizeFor(o.Disk(), addressLimit())
+	}
+	o.MapSize = max(o.MapSize, minMapSize)
 	o.ReaderLifetime = orDefault(o.ReaderLifetime, 30*time.Second)
 	o.StreamStall = orDefault(o.StreamStall, 30*time.Second)
 	o.CommitTimeout = orDefault(o.CommitTimeout, 60*time.Second)
@@ -291,6 +300,7 @@ func (db *DB) commit(what string, how manner, fn func(tx *bbolt.Tx) error) (err 
 	if err := db.awaitSync(); err != nil {
 		return err
 	}
+	db.mindMap(tx.Size())
 	db.file.bolt.NoFreelistSync, db.file.bolt.NoSync = !how.listed, how.loose || db.opt.light
 	if err = tx.Commit(); err == nil && how.loose {
 		db.syncLate()
@@ -310,9 +320,6 @@ func Open(dir string, opt Options) (*DB, error) {
 	db.batch.db = db
 	db.stride.pageTime = firstPageTime
 	db.turns.open(db.opt.longReaders)
-	if db.opt.Disk == nil {
-		db.opt.Disk = func() Disk { return Disk{} }
-	}
 	db.ctx, db.cancel = context.WithCancel(context.Background())
 	if err := db.open(); err != nil {
 		if db.lock != nil {

@@ -86,11 +86,14 @@ type file struct {
 	wanted   func() bool   // the disk is about to need the room that it takes; set with replaced
 	shedRest time.Duration // at least, after each piece of it that goes; set with replaced
 
-	notCompacted bool      // it was tried in vain. This and the rest are guarded by DB.disk
-	wasUnlisted  bool      // the log has told so
-	listSum      []byte    // of the last transaction that was no draft; nil: it wrote no list
-	anchor       *anchor   // nil: no draft was begun since that one
-	late         *lateSync // of the last transaction; nil: it is on disk
+	ventured time.Time // when DB.venture last said yes; for the one who set DB.compaction
+
+	notCompacted   bool      // it was tried in vain. This and the rest are guarded by DB.disk
+	wasUnlisted    bool      // the log has told so
+	nearlyOutgrown bool      // the same
+	listSum        []byte    // of the last transaction that was no draft; nil: it wrote no list
+	anchor         *anchor   // nil: no draft was begun since that one
+	late           *lateSync // of the last transaction; nil: it is on disk
 }
 
 // base is a read transaction of a data file, shared by all readers of one

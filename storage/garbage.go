@@ -91,7 +91,9 @@ func (f *filing) each(fn func(r row) bool) {
 type garbage struct {
 	rows *bbolt.Bucket
 	tree tree
-	most steps    // rows, and their bytes in leaves
+	most steps // rows, and their bytes in leaves
+	// all is given how rows begin that are all garbage and name none; false: no more are wanted.
+	all  func(prefix []byte) bool
 	keys [][]byte // found
 	size int64    // of these rows
 	err  error
@@ -100,9 +102,29 @@ type garbage struct {
 // findGarbage gives the keys of some rows, and says whether there are more.
 func findGarbage(rows *bbolt.Bucket, cache *pageCache, most steps) (keys [][]byte, more bool, err error) {
 	g := &garbage{rows: rows, tree: treeOf(rows, cache), most: most}
-	all := g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room)
-	return g.keys, !all, g.err
+	g.all = func(prefix []byte) bool { return g.each(prefix, g.take) }
+	more = !g.find()
+	return g.keys, more, g.err
 }
+
+// mostNaming bounds the rows that name others which garbagePrefixes reads.
+const mostNaming = 1 << 14
+
+// garbagePrefixes gives, in order, how rows begin that are garbage and name none: perhaps not all
+// such rows. They stay garbage, since neither objects nor rooms are used twice.
+func garbagePrefixes(rows *bbolt.Bucket, cache *pageCache) (prefixes [][]byte, err error) {
+	g := &garbage{rows: rows, tree: treeOf(rows, cache), most: steps{rows: mostNaming, leaves: noLimit}}
+	g.all = func(prefix []byte) bool {
+		prefixes = append(prefixes, prefix)
+		return true
+	}
+	g.find()
+	slices.SortFunc(prefixes, bytes.Compare)
+	return prefixes, g.err
+}
+
+// find says whether it has come to the end.
+func (g *garbage) find() bool { return g.named(garbagePrefix, g.object) && g.named(leftPrefix, g.room) }
 
 // take notes a row; false: no more are wanted.
 func (g *garbage) take(key, stored []byte) bool {
@@ -152,8 +174,13 @@ func (g *garbage) object(id, prefixes []byte) bool {
 	if len(id) != objectIDLen {
 		return true // not ours: the row itself goes
 	}
+	return g.kinds(id, prefixes)
+}
+
+// kinds finds the rows that begin with one of the prefixes and id.
+func (g *garbage) kinds(id, prefixes []byte) bool {
 	for _, p := range prefixes {
-		if !g.each(append([]byte{p}, id...), g.take) {
+		if !g.all(append([]byte{p}, id...)) {
 			return false
 		}
 	}
@@ -162,30 +189,33 @@ func (g *garbage) object(id, prefixes []byte) bool {
 
 // room finds the rows of a room that was left, and of the objects in it.
 func (g *garbage) room(number, prefixes []byte) bool {
-	for i, p := range prefixes {
-		ok := g.each(append([]byte{p}, number...), func(k, stored []byte) bool {
-			if i == 0 && len(stored) > sumSize {
-				v, ok := g.value(k, stored)
-				n := len(v) - objectIDLen
-				if !ok || n > 0 && !g.object(v[n:], v[:n]) {
-					return false
-				}
-			}
-			return g.take(k, stored)
-		})
-		if !ok {
-			return false
-		}
+	if len(prefixes) == 0 {
+		return true
 	}
-	return true
+	return g.kinds(number, prefixes[1:]) && g.each(append([]byte{prefixes[0]}, number...), func(k, stored []byte) bool {
+		if len(stored) > sumSize {
+			v, ok := g.value(k, stored)
+			n := len(v) - objectIDLen
+			if !ok || n > 0 && !g.object(v[n:], v[:n]) {
+				return false
+			}
+		}
+		return g.take(k, stored)
+	})
 }
 
 // garbageStep is how many rows of garbage go in one transaction: many, as
 // they are neighbours and leave whole pages free.
 const garbageStep = 4096
 
-// garbageMost is how many rows of garbage the next transaction removes at most.
-func (db *DB) garbageMost() int { return min(db.unhurried(garbageStep), db.opt.steps.rows) }
+// garbageMost is how many rows of garbage the next transaction removes at most: none while
+// there is no memory for more free pages.
+func (db *DB) garbageMost() int {
+	if db.tooManyFree() {
+		return 0
+	}
+	return min(db.unhurried(garbageStep), db.opt.steps.rows)
+}
 
 // removeGarbage removes at most limit rows of garbage in a transaction of
 // their own, and tells how many. The file must hold a whole checkpoint, or all rows of
@@ -251,6 +281,9 @@ func tombstones(keys [][]byte) []row {
 	return rows
 }
 
+// garbageWait is between two looks whether garbage may be removed again.
+const garbageWait = 100 * time.Millisecond
+
 // considerGarbage has a goroutine remove garbage until there is none, with
 // breaks: what is removed by checkpoints alone is as much as was written, and
 // a large key that was deleted would wait for a long time. The caller holds
@@ -265,6 +298,9 @@ func (db *DB) considerGarbage() {
 			worked, more := db.collect()
 			if !more {
 				return
+			}
+			if db.tooManyFree() {
+				rest(db.ctx, garbageWait)
 			}
 			db.pause(worked)
 		}
@@ -289,11 +325,10 @@ func (db *DB) collect() (worked time.Duration, more bool) {
 		_ = db.fatal(fmt.Errorf("removing rows of deleted objects from %s: %w", db.file.path, err))
 		return 0, false
 	}
-	if db.garbageLeft.Load() {
-		return time.Since(started), true
+	if more = db.garbageLeft.Load(); !more || removed == 0 {
+		db.considerCompaction()
 	}
-	db.considerCompaction()
-	return 0, false
+	return time.Since(started), more
 }
 
 // refresh has readers look at the data file as it is now: as long as they look

@@ -1,11 +1,15 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -261,5 +265,118 @@ func TestGarbageBesideACompaction(t *testing.T) {
 		if err := w.db.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// What was flushed or deleted costs a compaction only the rows that name it, and these go afterwards.
+func TestACompactionLeavesGarbageBehind(t *testing.T) {
+	t.Parallel()
+	opt := smallSteps
+	opt.GarbageBudget = 1
+	w := &waste{db: tempDB(t, opt)}
+	w.db.hasty.Add(1) // no breaks
+	w.keep()
+	const keys = 100
+	left := append(w.object(1, 2000), w.room('!', keys)...)
+	checkpoint(t, w.db)
+	w.set(left...)
+	checkpoint(t, w.db)
+	r, err := w.db.Compact(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := len(w.rows) + 2 + keys; r.Rows != int64(want) {
+		t.Errorf("%d rows were copied, want %d", r.Rows, want)
+	}
+	for more := true; more; {
+		_, more = w.db.collect()
+	}
+	w.check(t)
+}
+
+// mostFree is how many bytes of free pages the memory allows for in the table that flush makes.
+const mostFree = 1 << 20
+
+// flush makes a table with an object that stays, of twice mostFree, and deletes one of 16 times that.
+// Its disk has room for so many bytes of a copy. point is Options.Crash from the deletion on.
+func flush(t *testing.T, room int64, point func(db *DB, name string)) *waste {
+	t.Helper()
+	dir := memDir(t)
+	opt := Options{light: true, Logger: slog.New(slog.DiscardHandler)}
+	w := &waste{db: openDB(t, dir, opt)}
+	w.keep()
+	value := strings.Repeat("x", 2000)
+	for i := range 16 * mostFree / len(value) {
+		w.set(fmt.Sprintf("h%s%06d", objectID(5), i), value)
+	}
+	for i := range 2 * mostFree / len(value) {
+		key := fmt.Sprintf("h%s%06d", objectID(6), i)
+		w.set(key, value)
+		w.rows[key] = value
+	}
+	w.db.hasty.Add(1) // no breaks
+	checkpoint(t, w.db)
+	if err := w.db.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	var flushed atomic.Bool
+	opt.Memory, opt.steps.rows = mostFree/freePerMemory, 16
+	opt.Disk = func() Disk {
+		if info, err := os.Stat(filepath.Join(dir, compactingName)); err == nil {
+			return Disk{Total: 1, Free: room - TakenBy(info)}
+		}
+		return Disk{Total: 1, Free: room}
+	}
+	opt.Crash = func(name string) {
+		if flushed.Load() {
+			point(w.db, name)
+		}
+	}
+	w.db = openDB(t, dir, opt)
+	t.Cleanup(func() { w.db.Close() })
+	flushed.Store(true)
+	w.set("g"+objectID(5), "h")
+	checkpoint(t, w.db)
+	return w
+}
+
+// bbolt knows each free page in memory. A table of which far more is flushed than its memory allows for gets rid of it all the same.
+func TestGarbageMakesNoMoreFreePagesThanMemoryAllows(t *testing.T) {
+	t.Parallel()
+	for name, room := range map[string]int64{"room for all": 1 << 30, "room for what stays": 12 * mostFree} {
+		t.Run(name, func(t *testing.T) {
+			var peak atomic.Int64
+			w := flush(t, room, func(db *DB, point string) {
+				if point == "garbage-step" {
+					_, free := db.fileUse()
+					peak.Store(max(peak.Load(), free))
+				}
+			})
+			w.wait(t)
+			w.check(t)
+			if peak.Load() < mostFree || peak.Load() > mostFree*3/2 {
+				t.Errorf("up to %d bytes were free, want about %d", peak.Load(), mostFree)
+			}
+		})
+	}
+}
+
+func TestACopyThatDidNotFitIsNotTriedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	var begun atomic.Int64
+	w := flush(t, mostFree, func(_ *DB, point string) {
+		if point == "compaction-begins" {
+			begun.Add(1)
+		}
+	})
+	w.db.hasty.Add(1) // no breaks
+	for deadline := time.Now().Add(30 * time.Second); begun.Load() == 0 || w.db.compaction.Load(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d copies were begun, and none has ended", begun.Load())
+		}
+	}
+	if _, err := w.db.Compact(t.Context()); !errors.Is(err, ErrNoRoom) || begun.Load() != 1 {
+		t.Errorf("%v, after %d copies were begun", err, begun.Load())
 	}
 }

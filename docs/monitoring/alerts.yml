@@ -81,6 +81,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: one in a hundred writes takes {{ $value }} s"
           do: "compare log appends, checkpoints and load of the nodes"
+      - alert: ParlorTableOutgrowsMap
+        expr: parlor_table_bytes / parlor_table_map_bytes > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: its table has filled {{ $value | humanizePercentage }} of its address space, and the node ends when that is full"
+          do: "restart the nodes, one at a time; lift ulimit -v (LimitAS=) if there is one"
       - alert: ParlorSwapped
         expr: parlor_swapped_bytes > 32 * 1024 * 1024
         for: 5m

@@ -65,7 +65,16 @@ tests:
       - {series: 'parlor_long_entry_seconds{job="parlor", instance="b"}', values: "3x40"}
       - {series: 'parlor_swapped_bytes{job="parlor", instance="a"}', values: "0x20 200000000x20"}
       - {series: 'parlor_swapped_bytes{job="parlor", instance="b"}', values: "2000000x40"}
+      - {series: 'parlor_table_bytes{job="parlor", instance="a"}', values: "0+30x40"}
+      - {series: 'parlor_table_bytes{job="parlor", instance="b"}', values: "0+20x40"}
+      - {series: 'parlor_table_map_bytes{job="parlor", instance="a"}', values: "1024x40"}
+      - {series: 'parlor_table_map_bytes{job="parlor", instance="b"}', values: "1024x40"}
     promql_expr_test:
+      - expr: ALERTS{alertname="ParlorTableOutgrowsMap", alertstate="firing"}
+        eval_time: 30m
+        exp_samples:
+          - labels: 'ALERTS{alertname="ParlorTableOutgrowsMap", alertstate="firing", instance="a", job="parlor", severity="warning"}'
+            value: 1
       - expr: ALERTS{alertname="ParlorSwapped", alertstate="firing"}
         eval_time: 30m
         exp_samples:

@@ -36,6 +36,7 @@ const (
 	shortFile      = 1 << 30
 	littleAddress  = 1 << 40
 	littleMemory   = 1 << 30
+	tablePerMemory = 32       // bytes of a table for each of memory: free pages and the system's page tables take up to 18 MB for each GB
 	muchSwapped    = 32 << 20 // the system takes a few megabytes that nobody misses
 	oftenThrottled = 0.01     // of the periods: that shows in a 99th percentile
 )
@@ -51,7 +52,7 @@ func (p Patient) limits() []Finding {
 	if l.OpenFiles > 0 {
 		out = []Finding{whose, l.openFiles(), l.fileSize(p.Table), l.addressSpace()}
 	}
-	return append(out, l.memory(), l.processors())
+	return append(out, l.memory(p.Table), l.processors())
 }
 
 func (l Limits) openFiles() Finding {
@@ -90,7 +91,7 @@ func (l Limits) addressSpace() Finding {
 	return f
 }
 
-func (l Limits) memory() Finding {
+func (l Limits) memory(table uint64) Finding {
 	total := memory.Total()
 	if total == 0 {
 		return skipped("memory")
@@ -107,6 +108,8 @@ func (l Limits) memory() Finding {
 		f.Status, f.Advice = Warn, "keep it from being swapped (MemorySwapMax=0 in the unit, a container's --memory-swap as high as its --memory, or swapoff -a), and restart it: all clients wait while a page comes back"
 	case l.MemoryBytes < l.FittedBytes/10*9: // that of a virtual machine may come and go a little
 		f.Status, f.Advice = Warn, fmt.Sprintf("restart the node: it goes by the %d MB that it had at its start, and may run out of memory", l.FittedBytes>>20)
+	case l.MemoryBytes < table/tablePerMemory:
+		f.Status, f.Advice = Warn, fmt.Sprintf("give it %d GB or more: it may run out of memory when much of its table of %d GB is deleted or expires at once", (table/tablePerMemory-1)>>30+1, table>>30)
 	case l.MemoryBytes < littleMemory:
 		f.Status, f.Advice = Warn, "give it 1 GB: rows in memory and caches take some hundred megabytes under load"
 	}

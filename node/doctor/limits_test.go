@@ -2,10 +2,22 @@ package doctor
 
 import (
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/parlorchat/parlor/metric/cgroup"
 )
+
+func TestALargeTableAsksForMemory(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("known on Linux only")
+	}
+	l := Limits{MemoryBytes: 2 << 30}
+	want(t, l.memory(64<<30), OK)
+	if f := l.memory(100 << 30); f.Status != Warn || !strings.Contains(f.Advice, "give it 4 GB") {
+		t.Errorf("%+v", f)
+	}
+}
 
 func TestTheLimitsOfANodeAreJudged(t *testing.T) {
 	if runtime.GOOS != "linux" {

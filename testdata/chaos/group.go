@@ -34,9 +34,10 @@ type machine struct {
 	mu     sync.Mutex
 	cmd    *exec.Cmd
 	exited chan struct{}
-	wanted bool // we have not killed it: an end is a surprise
-	held   bool // it is not to be started
-	mortal int  // faults that are under way at which it may end by itself
+	wanted bool      // we have not killed it: an end is a surprise
+	held   bool      // it is not to be started
+	mortal int       // faults that are under way at which it may end by itself
+	ailing *exec.Cmd // the last process that has run on the disk while that was sick
 }
 
 // group is three machines and the network between them.
@@ -54,14 +55,21 @@ type group struct {
 
 var web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trusting()}}
 
-// freeAddr gives an address that nobody uses now.
-func freeAddr() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
+// ports gives out ports below those of the system, one of which a connection might get while its node is
+// away, and below those of the program's tests.
+type ports struct{ asked int }
+
+// free gives an address that nobody uses now, another one each time.
+func (p *ports) free() (string, error) {
+	const first, count = 10_000, 2000
+	for ; p.asked < count; p.asked++ {
+		addr := fmt.Sprintf("127.0.0.1:%d", first+(os.Getpid()*97+p.asked)%count)
+		if l, err := net.Listen("tcp", addr); err == nil {
+			p.asked++
+			return addr, l.Close()
+		}
 	}
-	defer l.Close()
-	return l.Addr().String(), nil
+	return "", errors.New("no port is free")
 }
 
 // layout says of what the machines are made.
@@ -87,6 +95,7 @@ func newGroup(l layout) (g *group, err error) {
 	if err := errors.Join(os.WriteFile(password, []byte(respPassword), 0o600), writeCertificate(certificate)); err != nil {
 		return g, err
 	}
+	var loopback ports
 	for i := range 3 {
 		m := &machine{outfit: outfitOf(l.seed, i), index: i, name: fmt.Sprintf("n%d", i+1), binary: l.binary, net: g.net, password: password, certificate: certificate}
 		m.dir, m.clock = filepath.Join(l.dir, m.name), filepath.Join(l.dir, m.name+".clock")
@@ -108,7 +117,7 @@ func newGroup(l layout) (g *group, err error) {
 			continue
 		}
 		for _, addr := range []*string{&m.http, &m.resp, &m.cluster, &m.listens} {
-			if *addr, err = freeAddr(); err != nil {
+			if *addr, err = loopback.free(); err != nil {
 				return g, err
 			}
 		}
@@ -194,19 +203,39 @@ func (g *group) start(m *machine) error {
 	g.net.runs(cmd.Process.Pid, m.index)
 	exited := make(chan struct{})
 	m.cmd, m.exited, m.wanted = cmd, exited, true
-	go func() {
-		err := cmd.Wait()
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.cmd == cmd {
-			if m.wanted && m.mortal == 0 {
-				g.surprise <- fmt.Errorf("%s ended by itself (%v): see %s", m.name, err, m.log.Name())
-			}
-			m.cmd = nil
-		}
-		close(exited)
-	}()
+	go g.watch(m, cmd, exited)
 	return nil
+}
+
+// watch waits for the end of a process, and has the round fail if nothing explains it.
+func (g *group) watch(m *machine, cmd *exec.Cmd, exited chan<- struct{}) {
+	err := cmd.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer close(exited)
+	if m.cmd != cmd {
+		return
+	}
+	m.cmd = nil
+	switch {
+	case !m.wanted || m.mortal > 0:
+	case m.ailing == cmd && m.endedForItsDisk():
+		go func() {
+			m.works.Lock()
+			defer m.works.Unlock()
+			g.wrong(g.start(m))
+		}()
+	default:
+		g.surprise <- fmt.Errorf("%s ended by itself (%v): see %s", m.name, err, m.log.Name())
+	}
+}
+
+// endedForItsDisk says whether the last line of the log gives an error of the disk as the reason for the end.
+func (m *machine) endedForItsDisk() bool {
+	log, _ := os.ReadFile(m.log.Name()) // without it the end is a surprise
+	log = bytes.TrimSpace(log)
+	last := log[bytes.LastIndexByte(log, '\n')+1:]
+	return bytes.Contains(last, []byte("stopping at once")) && bytes.Contains(last, []byte(syscall.EIO.Error()))
 }
 
 // hold kills the process and lets nobody start it until it is let go.
@@ -418,7 +447,7 @@ func (g *group) stop() (err error) {
 		if m.drive != nil {
 			m.drive.Hang(false)
 		}
-		m.kill()
+		m.hold()
 		if m.drive != nil {
 			err = errors.Join(err, m.drive.remove())
 		}

@@ -133,13 +133,23 @@ func (g *group) hang(m *machine, lasts time.Duration, t *timeline) {
 func (g *group) sick(lasts time.Duration, f fault, t *timeline, of ...*machine) {
 	var all sync.WaitGroup
 	for _, m := range of {
-		all.Go(func() { g.ails(m, lasts, m.drive.Sick, "its disk was sick", t) })
+		all.Go(func() {
+			g.ails(m, lasts, func(sick bool) { m.drive.Sick(sick); m.expose() }, "its disk was sick", t)
+		})
 	}
 	all.Wait()
 	if f.Reset {
 		time.Sleep(5 * f.Delay)
 		g.power(time.Second, t, of...)
 	}
+}
+
+// expose lets the process that runs now end for an error of its disk at any later time. Linux tells of
+// a page that it could not write at the next sync of that file, and without a leader there is none for long.
+func (m *machine) expose() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ailing = m.cmd
 }
 
 // twoFirst has all nodes killed, and one of them stay away when the others are back.

@@ -347,7 +347,9 @@ func (w *writing) step(rows []row) (n int, err error) {
 	if err := w.useAgain(); err != nil {
 		return n, err
 	}
-	w.db.pause(time.Since(started))
+	worked := time.Since(started)
+	w.db.copyInRest()
+	w.db.pause(worked)
 	return n, nil
 }
 

@@ -166,8 +166,7 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 			return nil, err
 		}
 		if !done {
-			atRate := time.Duration(float64(size) / float64(db.opt.CompactRate) * float64(time.Second))
-			db.rest(max(restFactor*time.Since(stepped), atRate-time.Since(stepped)))
+			db.rest(db.copyRest(size, time.Since(stepped)))
 		}
 	}
 	used, free = db.fileUse()
@@ -175,6 +174,12 @@ func (db *DB) compact(ctx context.Context) (*CompactReport, error) {
 	db.compactions.Add(1)
 	db.compacted.Add(max(r.Before-r.After, 0))
 	return r, nil
+}
+
+// copyRest is how long a compaction rests after a step of so many bytes.
+func (db *DB) copyRest(size int64, took time.Duration) time.Duration {
+	atRate := time.Duration(float64(size) / float64(db.opt.CompactRate) * float64(time.Second))
+	return min(max(restFactor*took, atRate-took), maxRest)
 }
 
 // copyTakes is the room that a compaction asks for, of a file of which so many bytes are
@@ -276,26 +281,62 @@ func (db *DB) copyOn(c *rowCopy) (size int64, done bool, err error) {
 	if db.copying != c {
 		return 0, false, errors.New("the table was replaced, or the copy had to give way")
 	}
-	most := db.opt.steps
-	most.rows = db.unhurried(most.rows) // not bytes: large rows share leaves, which would be written again for each
-	if size, err = db.copyStep(most); err != nil || !c.done {
+	if size, err = db.copyStep(db.calmSteps()); err != nil || !c.done {
 		return size, false, err
 	}
 	return size, true, db.takeCopy(c)
 }
 
-// copyStep copies some rows. The caller holds disk, and has written nothing that readers do not see.
+// calmSteps are those of a compaction that goes at its own pace.
+func (db *DB) calmSteps() steps {
+	most := db.opt.steps
+	most.rows = db.unhurried(most.rows) // not bytes: large rows share leaves, which would be written again for each
+	return most
+}
+
+// copyStep copies some rows between two checkpoints. The caller holds disk, and has written nothing that readers do not see.
 func (db *DB) copyStep(most steps) (size int64, err error) {
 	if db.partial { // the copy holds part of the checkpoint, too, and nothing that says so
 		return 0, errors.New("a checkpoint gave way to a snapshot that replaces the table")
 	}
+	return db.copyFrom(db.base, most)
+}
+
+// copyFrom copies some rows of b, which must be the data file as it is now. The caller holds disk.
+func (db *DB) copyFrom(b *base, most steps) (size int64, err error) {
 	if err := db.spare(0); err != nil { // what was free was taken by others
 		return 0, err
 	}
-	if size, err = db.copying.step(db.base, most); err == nil {
+	if size, err = db.copying.step(b, most); err == nil {
 		db.crash("compaction-step")
 	}
 	return size, err
+}
+
+// copyInRest lets a compaction go on at its own pace between the steps of a checkpoint that has time to rest.
+// Under a steady load such checkpoints hold disk for most of the time.
+func (db *DB) copyInRest() {
+	c, started := db.copying, time.Now()
+	if c == nil || c.done || db.restless() || started.Before(c.due) {
+		return
+	}
+	size, err := db.copyMidway()
+	took := time.Since(started)
+	db.schedule.noteRest(took) // the next checkpoint does without, if it must
+	if c.due = time.Now().Add(db.copyRest(size, took)); err != nil {
+		db.failCopying(err)
+	}
+}
+
+// copyMidway is copyStep for a checkpoint that has mirrored all that it has written. Readers may
+// still look at the file as it was before, where the copy would miss those rows.
+func (db *DB) copyMidway() (size int64, err error) {
+	now, err := db.file.begin()
+	if err != nil {
+		return 0, err
+	}
+	defer now.release()
+	return db.copyFrom(now, db.calmSteps())
 }
 
 // keepCopyUp begins a checkpoint of so many rows with what a compaction lacks of its copyShare. Between

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sort"
+	"time"
 
 	"go.etcd.io/bbolt"
 )
@@ -25,7 +26,8 @@ type rowCopy struct {
 	unsynced int64 // bytes written since the system was asked to bring them to the disk
 	memory   []byte
 
-	writtenBefore int64 // to the other file, when the copy began
+	writtenBefore int64     // to the other file, when the copy began
+	due           time.Time // when a checkpoint may make the next step in a rest
 }
 
 // newCopy makes a data file like the one of b, without its rows.

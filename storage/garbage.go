@@ -111,7 +111,8 @@ func findGarbage(rows *bbolt.Bucket, cache *pageCache, most steps) (keys [][]byt
 const mostNaming = 1 << 14
 
 // garbagePrefixes gives, in order, how rows begin that are garbage and name none: perhaps not all
-// such rows. They stay garbage, since neither objects nor rooms are used twice.
+// such rows. They stay garbage, since neither objects nor rooms are used twice. The file may hold
+// part of a checkpoint: the rows that tell of a room's objects sort before the one that names it.
 func garbagePrefixes(rows *bbolt.Bucket, cache *pageCache) (prefixes [][]byte, err error) {
 	g := &garbage{rows: rows, tree: treeOf(rows, cache), most: steps{rows: mostNaming, leaves: noLimit}}
 	g.all = func(prefix []byte) bool {

@@ -216,6 +216,42 @@ func TestCheckpointsCarryACompactionOn(t *testing.T) {
 	}
 }
 
+// The copy follows the checkpoint through the rows, and must get them as that has just written them.
+func TestACompactionGoesOnInTheRestsOfACheckpoint(t *testing.T) {
+	t.Parallel()
+	for _, hurried := range []bool{false, true} {
+		var c *rowCopy
+		db := openDB(t, memDir(t), Options{CompactBytes: -1, light: true, steps: steps{rows: 8}, Crash: func(point string) {
+			if point == "checkpoint-step" && c != nil {
+				c.due = time.Time{} // however fast this machine is
+			}
+		}})
+		defer db.Close()
+		set(db, 1, many(0, 200, "before")...)
+		checkpoint(t, db)
+		var err error
+		if c, err = db.beginCopy(); err != nil {
+			t.Fatal(err)
+		}
+		if hurried {
+			defer db.Hurry()()
+		}
+		set(db, 2, many(0, 200, "after")...)
+		want := dbContents(t, db)
+		if checkpoint(t, db); (c.rows == 0) != hurried {
+			t.Errorf("hurried: %v, and %d rows were copied", hurried, c.rows)
+		}
+		for done := false; !done; {
+			if _, done, err = db.copyOn(c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !maps.Equal(dbContents(t, db), want) {
+			t.Errorf("hurried: %v, and the copy has other rows", hurried)
+		}
+	}
+}
+
 func TestWhatACheckpointCopiesDoesNotTakeTheRoomForItsRows(t *testing.T) {
 	t.Parallel()
 	p, c := newPressedCopy(t)

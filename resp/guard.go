@@ -162,13 +162,13 @@ func (g *guardConn) nextBatch() error {
 			if err := g.shakeHands(); err != nil {
 				return g.readError(err)
 			}
-		case g.rests():
+		case g.mayRest() && g.socket.Rest():
 			<-g.handed
 		default:
 			if filled {
 				g.giveWay(0)
 			}
-			if err := g.fill(true); err != nil {
+			if err := g.readOn(); err != nil {
 				return g.readError(err)
 			}
 			filled = true
@@ -191,10 +191,26 @@ func (g *guardConn) shakeHands() error {
 	return nil
 }
 
-// rests gives the connection up until it is handed back, if there is no reason
-// to wait for its next bytes only for some time.
-func (g *guardConn) rests() bool {
-	return g.socket != nil && g.authenticated && g.readErr == nil && !g.midway() && g.socket.Rest()
+// mayRest says whether the connection can be given up until it is handed back: there is
+// no reason to wait for its next bytes only for some time.
+func (g *guardConn) mayRest() bool {
+	return g.socket != nil && g.authenticated && g.readErr == nil && !g.midway()
+}
+
+// readOn is fill for the goroutine of the connection. One that may rest does not wait for input: what
+// has kept it from resting may be nothing, and only who rests is made to give a long buffer back.
+func (g *guardConn) readOn() error {
+	if !g.mayRest() {
+		return g.fill(true)
+	}
+	switch err := g.fill(false); err {
+	case eventloop.ErrAgain:
+		return nil
+	case errNoTurn:
+		return g.fill(true)
+	default:
+		return err
+	}
 }
 
 // hand has the goroutine of the connection serve it. The caller must serve it

@@ -568,6 +568,26 @@ func TestIdleClientsHaveShortBuffers(t *testing.T) {
 	c.want("+PONG", "PING")
 }
 
+// A pipeline that just fills the buffer looks as if more was to come.
+func TestAClientRestsAfterAPipelineThatFillsItsBuffer(t *testing.T) {
+	srv := startServer(t, Config{}, newFakeStore())
+	c := dial(t, srv.Addr())
+	c.want("+PONG", "PING")
+	guard := srv.clients()[0].guard
+	if guard.socket == nil {
+		t.Skip("there is no event loop on this system")
+	}
+	const ping = "PING  \r\n"
+	c.write(strings.Repeat(ping, minReadBuffer/len(ping)))
+	for range minReadBuffer / len(ping) {
+		c.read()
+	}
+	waitFor(t, "a rest with a short buffer", func() bool {
+		return guard.socket.Resting() && guard.room.Load() == minReadBuffer
+	})
+	c.want("+PONG", "PING")
+}
+
 // A client's name for itself is kept in many places.
 func TestClientNamesAreBounded(t *testing.T) {
 	c := dial(t, startServer(t, Config{}, newFakeStore()).Addr())

@@ -17,6 +17,7 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/testdata/ports"
 )
 
@@ -174,7 +175,7 @@ func (g *group) open(dir, cluster string) *Node {
 	o.Cluster = cluster
 	n, err := Open(o)
 	must(g.t, err)
-	if raced {
+	if long.Raced() {
 		mindMoves(n)
 	}
 	g.t.Cleanup(func() {

@@ -1,20 +1,13 @@
 package node
 
 import (
-	"flag"
-	"runtime"
-	"strconv"
 	"testing"
 
 	"github.com/parlorchat/parlor/node/folder/foldertest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 func TestMain(m *testing.M) {
-	// The stories here wait for elections and timeouts for half of their time. -parallel overrides this.
-	if !raced {
-		if err := flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))); err != nil {
-			panic(err)
-		}
-	}
+	long.Parallel(4)
 	foldertest.RunInMemory(m)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/parlorchat/parlor/node/transport"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/testdata/ports"
 )
 
@@ -193,8 +194,8 @@ func (s *storm) count(ctx context.Context, client int) (known int) {
 
 // rage deals blows, and mends the network afterwards.
 func (s *storm) rage(ctx context.Context) {
-	damaged := rand.N(60) // one member at most: somebody must have the state
-	s.moves.Store(!raced) // raft 1.7.3 reads a follower's address without its lock, for a line of its log
+	damaged := rand.N(60)        // one member at most: somebody must have the state
+	s.moves.Store(!long.Raced()) // raft 1.7.3 reads a follower's address without its lock, for a line of its log
 	for i := range 30 {
 		if m := s.anybody(); i == damaged {
 			m.quarantine(m.quarantineFor(errPretended))

@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"os"
 	"regexp"
-	"runtime"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata/script")
@@ -29,10 +29,7 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("PARLOR_TEST_PROGRAM", "1"); err != nil { // for the processes that the tests start
 		panic(err)
 	}
-	// The stories here wait for real timeouts for half of their time. -parallel overrides this.
-	if err := flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))); err != nil {
-		panic(err)
-	}
+	long.Parallel(4)
 	testscript.Main(m, map[string]func(){"parlor": main})
 }
 

@@ -4,11 +4,10 @@ package foldertest
 import (
 	"flag"
 	"os"
-	"runtime/debug"
-	"slices"
 	"testing"
 
 	"github.com/parlorchat/parlor/node/folder"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // RunInMemory is for TestMain. It puts temporary folders into memory where there is room. They stay on the disk for
@@ -17,7 +16,7 @@ func RunInMemory(m *testing.M) {
 	const memory = "/dev/shm"
 	flag.Parse()
 	measuring := flag.Lookup("test.bench").Value.String() != ""
-	if !raced() && !measuring && os.Getenv("TMPDIR") == "" && folder.DiskOf(memory).Free > 4<<30 {
+	if !long.Raced() && !measuring && os.Getenv("TMPDIR") == "" && folder.DiskOf(memory).Free > 4<<30 {
 		if dir, err := os.MkdirTemp(memory, "parlor"); err == nil { // else the disk will do
 			defer os.RemoveAll(dir)
 			if err := os.Setenv("TMPDIR", dir); err != nil {
@@ -26,9 +25,4 @@ func RunInMemory(m *testing.M) {
 		}
 	}
 	m.Run()
-}
-
-func raced() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

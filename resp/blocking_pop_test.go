@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/parlorchat/parlor/storage/command"
 )
 
@@ -313,8 +311,7 @@ func TestWorkersOnThreeNodes(t *testing.T) {
 	got := make(chan string, 10*each)
 	var workers, producers sync.WaitGroup
 	for i, n := range nodes {
-		rdb := goredis.NewClient(&goredis.Options{Addr: startServer(t, Config{}, n).Addr().String(), MaxRetries: -1, ReadTimeout: 20 * time.Second})
-		t.Cleanup(func() { rdb.Close() })
+		rdb := dialGoRedis(t, startServer(t, Config{}, n).Addr())
 		for range 2 {
 			workers.Go(func() {
 				for {

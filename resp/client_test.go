@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/parlorchat/parlor/resp/wire"
 )
 
@@ -29,6 +31,14 @@ func dial(t testing.TB, addr net.Addr) *testClient {
 	}
 	t.Cleanup(func() { conn.Close() })
 	return &testClient{t: t, conn: conn, r: bufio.NewReader(conn)}
+}
+
+// dialGoRedis gives a client that does not do as go-redis would: send a command again, without
+// a word, if it has no answer after 5 s. That would look as if the server had carried it out twice.
+func dialGoRedis(t testing.TB, addr net.Addr) *goredis.Client {
+	rdb := goredis.NewClient(&goredis.Options{Addr: addr.String(), MaxRetries: -1, ReadTimeout: 20 * time.Second})
+	t.Cleanup(func() { rdb.Close() })
+	return rdb
 }
 
 // dialNarrow is dial for a client whose system takes little of what it does not

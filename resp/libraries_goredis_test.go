@@ -64,7 +64,7 @@ func (p *goRedisPlayer) client(s libStep) *goredis.Client {
 		db, _ := strconv.Atoi(s.Options["db"])
 		p.clients[s.On] = goredis.NewClient(&goredis.Options{
 			Addr: s.Addr, Protocol: p.protocol, Username: s.Options["user"], Password: s.Options["password"], DB: db,
-			PoolSize: 1, MaxRetries: -1,
+			PoolSize: 1, MaxRetries: -1, ReadTimeout: 20 * time.Second,
 		})
 	}
 	return p.clients[s.On]

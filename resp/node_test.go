@@ -112,8 +112,7 @@ func TestClientOfARealNode(t *testing.T) {
 	srv := startServer(t, Config{}, startNode(t))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	rdb := goredis.NewClient(&goredis.Options{Addr: srv.Addr().String()})
-	defer rdb.Close()
+	rdb := dialGoRedis(t, srv.Addr())
 
 	cmds, err := rdb.Pipelined(ctx, func(p goredis.Pipeliner) error {
 		for i := range 500 {

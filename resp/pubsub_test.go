@@ -22,9 +22,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 	const publishers, messages = 3, 300
 	var clients []*goredis.Client
 	for _, n := range startNodes(t, publishers) {
-		rdb := goredis.NewClient(&goredis.Options{Addr: startServer(t, Config{}, n).Addr().String()})
-		t.Cleanup(func() { rdb.Close() })
-		clients = append(clients, rdb)
+		clients = append(clients, dialGoRedis(t, startServer(t, Config{}, n).Addr()))
 	}
 
 	var subs []*goredis.PubSub

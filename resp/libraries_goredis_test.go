@@ -136,7 +136,7 @@ func (p *goRedisPlayer) multi(ctx context.Context, s libStep) (v any, err error)
 		return p.queued(ctx, s, p.client(s).TxPipeline())
 	}
 	err = p.client(s).Watch(ctx, func(tx *goredis.Tx) error {
-		other := goredis.NewClient(&goredis.Options{Addr: s.Addr})
+		other := goredis.NewClient(&goredis.Options{Addr: s.Addr, MaxRetries: -1, ReadTimeout: 20 * time.Second})
 		defer other.Close()
 		for _, args := range s.Meanwhile {
 			if err := other.Process(ctx, typedCmd(ctx, args)); err != nil {

@@ -306,7 +306,7 @@ func (g *group) wait(what string, cond func() bool) {
 	}
 }
 
-// standing says how each living member is, a line each.
+// standing says how each living member is, and where.
 func (g *group) standing() string {
 	var b strings.Builder
 	for i, m := range g.members {
@@ -315,6 +315,7 @@ func (g *group) standing() string {
 			checkpoint, _ := m.checkpointEnd()
 			fmt.Fprintf(&b, "\nmember %d is %v in term %d, in office in %d, has the log to %d, the state at %d, a checkpoint at %d, knows %d voters",
 				i, m.raft.State(), m.raft.CurrentTerm(), m.lead.term.Load(), m.raft.LastIndex(), m.Applied(), checkpoint, voters)
+			fmt.Fprintf(&b, ";\n\tit is %s at %s, has heard no leader for %v, and looks for members at %v", m.NodeID(), m.Cluster(), m.trans.Silence(), m.addresses())
 		}
 	}
 	return b.String()

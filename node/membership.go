@@ -121,7 +121,7 @@ func (n *Node) announcing(ctx context.Context) {
 	}
 	pause := 50 * time.Millisecond
 	told := "" // why the group does not take this member in
-	heardOf := map[string]string{}
+	heardOf := map[contact]bool{}
 	for {
 		recorded, err := n.announceOnce(ctx, heardOf)
 		switch e := (*fault.Error)(nil); {
@@ -189,9 +189,10 @@ func (n *Node) waitForsaken(ctx context.Context) error {
 	}
 }
 
-// announceOnce also tells those whom others have spoken of, and adds to them: a new
-// member knows who was there when it joined, and somebody who came later may lead.
-func (n *Node) announceOnce(ctx context.Context, heardOf map[string]string) (recorded bool, err error) {
+// announceOnce also goes wherever others have said that a member is, and adds to that: who leads
+// may have joined or moved since this one last heard of the log. Nobody knows whose address is the
+// later one, so all are tried.
+func (n *Node) announceOnce(ctx context.Context, heardOf map[contact]bool) (recorded bool, err error) {
 	me := n.self()
 	n.askAround(ctx)
 	if n.lead.term.Load() != 0 {
@@ -205,23 +206,22 @@ func (n *Node) announceOnce(ctx context.Context, heardOf map[string]string) (rec
 		err    error
 	}
 	peers := maps.Clone(heardOf)
-	maps.Copy(peers, n.addresses())
-	delete(peers, me.ID)
+	n.addOthers(peers, n.addresses())
 	results := make(chan result, len(peers))
 	said := announcement{memberInfo: me, Starts: n.starts, Index: n.Applied()}
-	for id, addr := range peers {
+	for peer := range peers {
 		go func() {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 			defer cancel()
 			var r result
-			r.err = n.calls.callAt(ctx, id, addr, callAnnounce, said, &r.answer)
+			r.err = n.calls.callAt(ctx, peer.id, peer.addr, callAnnounce, said, &r.answer)
 			results <- r
 		}()
 	}
 	for range peers {
 		r := <-results
 		recorded = recorded || r.err == nil && r.answer.Recorded
-		maps.Copy(heardOf, r.answer.Members)
+		n.addOthers(heardOf, r.answer.Members)
 		if e := (*fault.Error)(nil); errors.As(r.err, &e) && (slices.Contains(final, e.Code) || e.Code == fault.Invalid && err == nil) {
 			err = r.err
 		}
@@ -230,6 +230,15 @@ func (n *Node) announceOnce(ctx context.Context, heardOf map[string]string) (rec
 		clear(heardOf) // the group's own list has them all
 	}
 	return recorded, err
+}
+
+// addOthers adds members with their addresses to a set, all but this one.
+func (n *Node) addOthers(to map[contact]bool, addresses map[string]string) {
+	for id, addr := range addresses {
+		if id != n.id.NodeID {
+			to[contact{id, addr}] = true
+		}
+	}
 }
 
 // final are the answers after which nobody need be asked again.

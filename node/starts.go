@@ -352,7 +352,7 @@ func (n *Node) introduce(ctx context.Context) {
 	}
 }
 
-// contact is somebody to be met.
+// contact is somebody to be met or told.
 type contact struct{ id, addr string } // id may be empty: whoever is there
 
 // toBeMet is all other members that this one knows of, and who the operator

@@ -149,3 +149,36 @@ func TestAMemberInQuarantineKeepsItsLog(t *testing.T) {
 		t.Errorf("it has counted to %s", got)
 	}
 }
+
+// Its log begins right behind the other's, with a table that it was sent. It must still know that table's last entry.
+func TestAMemberInQuarantinePassesOnItsLogFromTheFirstEntry(t *testing.T) {
+	t.Parallel()
+	for name, restarts := range map[string]bool{"it runs since": false, "it was started anew": true} {
+		t.Run(name, func(t *testing.T) {
+			g := form(t, 3, shortLog)
+			g.converge()
+			l := g.leader()
+			sound, damaged := (l+1)%3, (l+2)%3
+			soundDir, damagedDir := g.members[sound].opt.Dir, g.leaveBehind(damaged)
+			g.converge()
+			must(t, g.members[l].checkpointAt(t.Context(), g.members[l].Applied()))
+			g.kill(sound)
+			g.restart(damaged, damagedDir)
+			g.do(g.members[damaged], "SET", "x", "kept")
+			if restarts {
+				g.again(damaged)
+			}
+			g.converge()
+
+			m := g.members[damaged]
+			m.quarantine(m.quarantineFor(errPretended))
+			must(t, m.checkpointAt(t.Context(), m.Applied()))
+			g.kill(l)
+			g.restart(sound, soundDir)
+			g.wait("the sound one to lead", g.members[sound].IsLeader)
+			if got := get(t, g.members[sound], "x"); got != "kept" {
+				t.Errorf("it has %q", got)
+			}
+		})
+	}
+}

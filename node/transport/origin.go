@@ -15,7 +15,8 @@ import (
 // A follower's raft knows that term only while the log is empty. After that it refuses whatever comes right behind
 // the table, such as a new leader's entry in the place of its first.
 //
-// So the log shows a stand-in for that entry, of which raft may use the index and the term.
+// So the log shows a stand-in for that entry, of which raft may use the index and the term. It does so after the next
+// checkpoint too: a member in quarantine sends no table, and may be the only one who has what comes behind.
 
 // standIn is the type of such an entry: none of raft's.
 const standIn raft.LogType = 0xff
@@ -23,8 +24,8 @@ const standIn raft.LogType = 0xff
 // errStandIn has raft try again. Then it does not find the entry before, and sends the table.
 var errStandIn = errors.New("the log does not reach back to what the follower needs")
 
-// StandIn gives something for the last entry of this member's checkpoint, or of a snapshot that this leader has
-// sent, if there is one of that index. It is for the entry just before the log's first.
+// StandIn gives something for the last entry of this member's checkpoint, of the table that it has started from or was sent last,
+// or of a snapshot that this leader has sent, if there is one of that index. It is for the entry just before the log's first.
 func (t *Transport) StandIn(index uint64) (_ raft.Log, ok bool) {
 	if index <= 1 { // entry 1 has none before it that raft could miss
 		return raft.Log{}, false
@@ -35,12 +36,22 @@ func (t *Transport) StandIn(index uint64) (_ raft.Log, ok bool) {
 	peers := t.led()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.origin.index == index {
+		return raft.Log{Index: index, Term: t.origin.term, Type: standIn}, true
+	}
 	for _, f := range peers {
 		if f.snapshot.index == index {
 			return raft.Log{Index: index, Term: f.snapshot.term, Type: standIn}, true
 		}
 	}
 	return raft.Log{}, false
+}
+
+// noteOrigin is told the last entry of a table that the member goes on from.
+func (t *Transport) noteOrigin(index, term uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.origin = position{index, term}
 }
 
 // hasStandIn says whether raft has taken a stand-in for an entry. It may if the log was replaced while it

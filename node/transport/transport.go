@@ -47,6 +47,7 @@ type Transport struct {
 	raft      standpoint // nil before Begin
 	peers     map[raft.ServerID]*follower
 	committed position // the last that is worth telling
+	origin    position // see noteOrigin
 }
 
 // Member is what a Transport asks of the member that it works for.

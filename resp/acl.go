@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"net"
 	"slices"
 	"sync"
@@ -19,7 +18,7 @@ const (
 	// database 0.
 	aclPrefix = "secret:acl:"
 	// aclChanges is a stream with an entry for each change, which tells all
-	// nodes to look.
+	// nodes to look, and at whom.
 	aclChanges = "secret:acl-changes"
 	// aclRetry is after what time users that could not be read are read again.
 	aclRetry = 100 * time.Millisecond
@@ -38,7 +37,8 @@ type acl struct {
 	caughtUp chan struct{} // capacity 1: the doubt may end
 
 	loading sync.Mutex
-	texts   map[string]string // what users was made of
+	texts   userTexts   // what users was made of
+	adrift  atomic.Bool // the state may be of another history than texts, as after a restore: all are to be read
 
 	mu       sync.Mutex
 	failures map[guesser]*rate.Limiter
@@ -65,6 +65,9 @@ func (s *Server) user(name string) *aclUser { return (*s.acl.users.Load())[name]
 // changed is told of each change of the state.
 func (s *Server) changed(touched []string) {
 	s.hub.touched(touched)
+	if touched == nil {
+		s.acl.adrift.Store(true)
+	}
 	if touched == nil || slices.Contains(touched, aclChanges) {
 		nudge(s.acl.stale)
 	}
@@ -96,26 +99,10 @@ func (s *Server) loadACL(self *session) {
 	a := s.acl
 	a.loading.Lock()
 	defer a.loading.Unlock()
-	texts := map[string]string{}
-	err := s.look(func(tx *keyspace.Tx) error {
-		clear(texts)
-		tx.Select(0)
-		var names [][]byte
-		tx.EachKey([]byte(aclPrefix), func(key []byte, typ keyspace.Type) bool {
-			if typ == keyspace.String {
-				names = append(names, bytes.Clone(key[len(aclPrefix):]))
-			}
-			return true
-		})
-		for _, n := range names {
-			rules, _, err := tx.Get(aclKey(string(n)))
-			if err != nil {
-				return err
-			}
-			texts[string(n)] = string(rules)
-		}
-		return nil
-	})
+	if a.adrift.Swap(false) {
+		a.texts.change = keyspace.StreamID{}
+	}
+	texts, err := s.readTexts(a.texts)
 	if err != nil {
 		if a.unread.Swap(storeError(err, command.ErrUnconfirmed)) == nil {
 			s.log.Error("no RESP client is let in until the ACL users can be read", "err", err)
@@ -124,9 +111,9 @@ func (s *Server) loadACL(self *session) {
 		return
 	}
 	old := a.users.Load()
-	users := map[string]*aclUser{}
-	for name, text := range texts {
-		if before, ok := a.texts[name]; ok && before == text && old != nil {
+	users := make(map[string]*aclUser, len(texts.rules)+1)
+	for name, text := range texts.rules {
+		if before, ok := a.texts.rules[name]; ok && before == text && old != nil {
 			users[name] = (*old)[name]
 		} else {
 			users[name] = parseACLUser(s.catalog, name, text)
@@ -135,7 +122,7 @@ func (s *Server) loadACL(self *session) {
 	if users[defaultUser] == nil {
 		users[defaultUser] = s.implied
 	}
-	if text, defined := texts[defaultUser]; defined && text != a.texts[defaultUser] {
+	if text, defined := texts.rules[defaultUser]; defined && text != a.texts.rules[defaultUser] {
 		s.comparePassword(users[defaultUser])
 	}
 	a.texts = texts

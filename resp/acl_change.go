@@ -114,7 +114,7 @@ func ResetDefaultUser(ctx context.Context, store Store) error {
 	return failureOf(res)
 }
 
-// announceUser gives the command that goes with each change of a user.
+// announceUser gives the command that goes with each change of a user. No node reads a user again who is not announced.
 func announceUser(name, by string) command.Args {
 	return command.New("XADD", aclChanges, "MAXLEN", "1000", "*", "user", name, "by", by)
 }

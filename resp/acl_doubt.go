@@ -23,6 +23,7 @@ func (s *session) settleDoubt() error {
 
 // endDoubt reads the users of a node that has caught up.
 func (s *Server) endDoubt() error {
+	s.acl.adrift.Store(true) // it may have taken another node's state, and not have been told yet
 	s.loadACL(nil)
 	if unread := s.acl.unread.Load(); unread != nil {
 		return unread

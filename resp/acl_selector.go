@@ -65,7 +65,7 @@ func (u *aclSelector) applyCommandRule(c *catalog, target string, allow bool) (k
 	}
 	if category, ok := strings.CutPrefix(target, "@"); ok {
 		c.each(func(e *entry) {
-			if category == "all" || slices.Contains(e.categories(), category) {
+			if category == "all" || slices.Contains(e.categories, category) {
 				set(e)
 				known = true
 			}

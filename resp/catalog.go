@@ -44,6 +44,8 @@ type entry struct {
 
 	// keySpecs say where the keys are and what becomes of them.
 	keySpecs []keySpec
+	// categories are kept because each rule such as +@read looks at those of all commands.
+	categories []string
 	// tips are what programs that spread calls over several servers may know.
 	tips []string
 	// pop is how the command removes elements, if it waits for them.
@@ -100,6 +102,7 @@ func newCatalog(table *command.Table) *catalog {
 	sort.Slice(c.sorted, func(i, j int) bool { return c.sorted[i].lower < c.sorted[j].lower })
 	c.placeKeys()
 	c.giveTips()
+	c.each(func(e *entry) { e.categories = categoriesOf(e.spec) })
 	return c
 }
 

@@ -184,7 +184,7 @@ func aclCat(s *session, args [][]byte) (command.Reply, error) {
 	}
 	byCategory := map[string][]string{}
 	s.server.catalog.each(func(e *entry) {
-		for _, c := range e.categories() {
+		for _, c := range e.categories {
 			byCategory[c] = append(byCategory[c], e.lower)
 		}
 	})

@@ -86,7 +86,7 @@ func (e *entry) info() command.Reply {
 		command.Int(int64(e.spec.Arity)),
 		simpleSet(e.flagNames()),
 		command.Int(int64(e.spec.First)), command.Int(int64(e.spec.Last)), command.Int(int64(e.spec.Step)),
-		simpleSet(prefixed("@", e.categories())),
+		simpleSet(prefixed("@", e.categories)),
 		simpleSet(e.tips),
 		e.describeKeys(),
 		command.Set(subs...),
@@ -115,11 +115,11 @@ func (e *entry) flagNames() []string {
 	return names
 }
 
-// categories gives the categories without "@", each once, in Redis' order; the
+// categoriesOf gives the categories without "@", each once, in Redis' order; the
 // domain's own come last.
-func (e *entry) categories() []string {
-	all := slices.Clone(e.spec.Categories)
-	if e.spec.Is(command.Admin) {
+func categoriesOf(spec *command.Spec) []string {
+	all := slices.Clone(spec.Categories)
+	if spec.Is(command.Admin) {
 		all = append(all, "admin", "dangerous")
 	}
 	slices.Sort(all)
@@ -226,7 +226,7 @@ func commandList(s *session, args [][]byte) (command.Reply, error) {
 	case "MODULE":
 		keep = func(e *entry) bool { return e.spec.Is(command.Module) && strings.EqualFold(value, "parlor") }
 	case "ACLCAT":
-		keep = func(e *entry) bool { return slices.Contains(e.categories(), strings.ToLower(value)) }
+		keep = func(e *entry) bool { return slices.Contains(e.categories, strings.ToLower(value)) }
 	case "PATTERN":
 		keep = func(e *entry) bool { return matches(e.lower, value) }
 	default:

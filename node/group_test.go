@@ -17,7 +17,6 @@ import (
 	"github.com/parlorchat/parlor/node/fault"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
-	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/testdata/ports"
 )
 
@@ -175,9 +174,6 @@ func (g *group) open(dir, cluster string) *Node {
 	o.Cluster = cluster
 	n, err := Open(o)
 	must(g.t, err)
-	if long.Raced() {
-		mindMoves(n)
-	}
 	g.t.Cleanup(func() {
 		if n.ctx.Err() == nil {
 			n.stop()

@@ -78,7 +78,7 @@ func (n *Node) carryBy(ctx context.Context, r route) error {
 	case n.id.NodeID:
 		return n.carryHere(ctx)
 	default:
-		return n.carryTo(ctx, r)
+		return n.carryTo(ctx, r.leader)
 	}
 }
 
@@ -100,12 +100,12 @@ func (n *Node) carryHere(ctx context.Context) error {
 }
 
 // carryTo sends this member's requests to the leader.
-func (n *Node) carryTo(ctx context.Context, r route) (err error) {
-	addr := n.book.Find(r.leader)
+func (n *Node) carryTo(ctx context.Context, leader string) (err error) {
+	addr := n.book.Find(leader)
 	if addr == "" {
-		addr = r.addr
+		return errors.New("its address has not arrived yet")
 	}
-	conn, life, err := link.Dial(ctx, n.guard, link.ProtoWrites, r.leader, addr)
+	conn, life, err := link.Dial(ctx, n.guard, link.ProtoWrites, leader, addr)
 	if err != nil {
 		return err
 	}

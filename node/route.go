@@ -6,10 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// route is what this member knows of the leader.
+// route is what this member knows of the leader. The book says where he is: the address that
+// raft has for him is how his last message was signed, which may change from one to the next.
 type route struct {
 	leader  string        // node id, "" if there is none
-	addr    string        // its address by raft
 	changed chan struct{} // closed when this is no longer so
 }
 
@@ -30,17 +30,17 @@ func (r *routes) get() route {
 	return r.current
 }
 
-func (r *routes) set(leader, addr string) {
+func (r *routes) set(leader string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if leader == r.current.leader && addr == r.current.addr {
+	if leader == r.current.leader {
 		return
 	}
-	if leader != "" && leader != r.current.leader {
+	if leader != "" {
 		r.count()
 	}
 	close(r.current.changed)
-	r.current = route{leader: leader, addr: addr, changed: make(chan struct{})}
+	r.current = route{leader: leader, changed: make(chan struct{})}
 }
 
 // follow keeps routes up to date until stop. Observations may be dropped when
@@ -57,8 +57,8 @@ func (r *routes) follow(ra *raft.Raft, stop <-chan struct{}) {
 	ra.RegisterObserver(obs)
 	defer ra.DeregisterObserver(obs)
 	for {
-		addr, id := ra.LeaderWithID()
-		r.set(string(id), string(addr))
+		_, id := ra.LeaderWithID()
+		r.set(string(id))
 		select {
 		case <-look:
 		case <-stop:

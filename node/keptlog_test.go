@@ -153,7 +153,7 @@ func TestAMemberInQuarantineKeepsItsLog(t *testing.T) {
 // Its log begins right behind the other's, with a table that it was sent. It must still know that table's last entry.
 func TestAMemberInQuarantinePassesOnItsLogFromTheFirstEntry(t *testing.T) {
 	t.Parallel()
-	for name, restarts := range map[string]bool{"it runs since": false, "it was started anew": true} {
+	for name, restarts := range map[string]bool{"it runs since": false, "it is started anew after a checkpoint": true} {
 		t.Run(name, func(t *testing.T) {
 			g := form(t, 3, shortLog)
 			g.converge()
@@ -165,15 +165,16 @@ func TestAMemberInQuarantinePassesOnItsLogFromTheFirstEntry(t *testing.T) {
 			g.kill(sound)
 			g.restart(damaged, damagedDir)
 			g.do(g.members[damaged], "SET", "x", "kept")
-			if restarts {
-				g.again(damaged)
-			}
 			g.converge()
 
 			m := g.members[damaged]
 			m.quarantine(m.quarantineFor(errPretended))
 			must(t, m.checkpointAt(t.Context(), m.Applied()))
 			g.kill(l)
+			if restarts {
+				g.kill(damaged)
+				g.restart(damaged, damagedDir)
+			}
 			g.restart(sound, soundDir)
 			g.wait("the sound one to lead", g.members[sound].IsLeader)
 			if got := get(t, g.members[sound], "x"); got != "kept" {

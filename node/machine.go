@@ -26,6 +26,7 @@ type machine struct {
 	logFiles  *raftfsm.LogFiles // that it is in
 	wal       *watchedLog
 	guarded   *raftfsm.LogStore
+	beside    raftfsm.LogBeside
 	logs      *raft.LogCache
 	stable    raft.StableStore
 }
@@ -222,7 +223,8 @@ func (m *machine) openState(n *Node) error {
 	if err := m.reconcile(n.opt.recovering != nil); err != nil {
 		return err
 	}
-	logs, err := raft.NewLogCache(logCache, raftfsm.NewLogBeside(m.guarded, m.db))
+	m.beside = raftfsm.NewLogBeside(m.guarded, m.db, m.stable)
+	logs, err := raft.NewLogCache(logCache, m.beside)
 	if err != nil {
 		return err
 	}

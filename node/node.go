@@ -331,7 +331,7 @@ func (n *Node) openPort(ln net.Listener) {
 	}
 	n.applied.further = make(chan struct{}, 1)
 	n.trans = transport.New(transport.Member{
-		MayStand: n.mayStand, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed, Checkpoint: n.checkpointEnd, Following: n.following,
+		MayStand: n.mayStand, Meet: n.meetForVote, Overtake: n.overtake, Installed: n.installed, Checkpoint: n.checkpointEnd, Origin: n.beside.Origin, Following: n.following,
 		Takes: (&intake{n: n}).takes, Applied: n.applied.further, Silence: n.opt.Timing.Heartbeat / 3, Absence: n.opt.Timing.Heartbeat,
 	}, wire)
 	answers := &callServer{ctx: n.ctx, removed: n.isRemoved, methods: map[string]handler{

@@ -98,30 +98,3 @@ func Superseded(logs raft.LogStore, first, last uint64, at storage.Meta) (bool, 
 	}
 	return false, nil
 }
-
-// LogBeside is the log of a member that runs, beside its table.
-//
-// raft 1.7.3 removes the whole log once it has installed a snapshot, and goes on
-// as if it still had what came after the snapshot's end (hashicorp/raft#697): it
-// stands for election with entries that it lacks, takes further ones behind the
-// hole, or panics. So the process ends instead of removing them. At the next
-// start Reconcile keeps what continues the table, and removes what contradicts
-// it. The transport passes on no snapshot that the log continues.
-type LogBeside struct {
-	*LogStore
-	db *storage.DB
-}
-
-// NewLogBeside wraps the log for raft.
-func NewLogBeside(logs *LogStore, db *storage.DB) LogBeside { return LogBeside{logs, db} }
-
-// DeleteRange implements raft.LogStore. A checkpoint of this member's own makes
-// nothing above it superfluous, and a leader overwrites nothing below it: a
-// range on both sides of it is the log before a snapshot.
-func (l LogBeside) DeleteRange(first, last uint64) error {
-	if _, at := l.db.Checkpointed(); first <= at.Index && at.Index < last {
-		return l.check("installing a snapshot", fmt.Errorf(
-			"the log goes on to entry %d, the snapshot ends at %d: start this node again, it will bring them in line", last, at.Index))
-	}
-	return l.LogStore.DeleteRange(first, last)
-}

@@ -382,7 +382,7 @@ func openLog(t *testing.T, dir string) *LogStore {
 	return NewLogStore(w, func(err error) { t.Errorf("fatal: %v", err) })
 }
 
-func appendLogs(t *testing.T, l *LogStore, first, last, term uint64) {
+func appendLogs(t *testing.T, l raft.LogStore, first, last, term uint64) {
 	t.Helper()
 	for i := first; i <= last; i++ {
 		e := entry(i, request(bob, 1, i, set("k", int(i))))
@@ -456,7 +456,7 @@ func TestALogThatIsAheadOfASnapshotIsNotForgotten(t *testing.T) {
 			var fatal []error
 			logs := NewLogStore(openWAL(t, t.TempDir(), 256<<10), func(err error) { fatal = append(fatal, err) })
 			appendLogs(t, logs, 1, 15, c.term)
-			if err := NewLogBeside(logs, b.db).DeleteRange(c.first, c.last); (err != nil) != c.fatal || len(fatal) > 0 != c.fatal {
+			if err := NewLogBeside(logs, b.db, nil).DeleteRange(c.first, c.last); (err != nil) != c.fatal || len(fatal) > 0 != c.fatal {
 				t.Errorf("error %v, fatal %v", err, fatal)
 			}
 			b.restart()
@@ -468,6 +468,35 @@ func TestALogThatIsAheadOfASnapshotIsNotForgotten(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALogKnowsTheEntryThatItGoesOnFrom(t *testing.T) {
+	t.Parallel()
+	m := newMember(t, alice)
+	m.fill(10)
+	m.mustSnapshot()
+	files := openWAL(t, t.TempDir(), 256<<10)
+	logs := NewLogStore(files, func(err error) { t.Error(err) })
+	want := func(when string, index, term uint64) {
+		t.Helper()
+		if got, ok := NewLogBeside(logs, m.db, files).Origin(index); ok != (term > 0) || ok && got != term {
+			t.Errorf("%s, entry %d is of term %d (%v), want %d", when, index, got, ok, term)
+		}
+	}
+	want("while the log is empty", 10, 0)
+
+	appendLogs(t, NewLogBeside(logs, m.db, files), 11, 15, 2)
+	m.fill(5)
+	m.mustSnapshot()
+	appendLogs(t, NewLogBeside(logs, m.db, files), 16, 20, 2)
+	want("after a later checkpoint", 10, 1)
+	want("after a later checkpoint", 15, 0)
+
+	if err := logs.DeleteRange(11, 20); err != nil {
+		t.Fatal(err)
+	}
+	appendLogs(t, logs, 11, 15, 3)
+	want("when a program that takes no note has replaced the log", 10, 0)
 }
 
 func TestReconcile(t *testing.T) {

@@ -43,7 +43,6 @@ type standpoint interface {
 
 // Begin has entries sent ahead, and heartbeats taken, from now on.
 func (t *Transport) Begin(r standpoint) {
-	t.noteOrigin(t.member.Checkpoint())
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.raft = r

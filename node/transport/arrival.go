@@ -57,7 +57,6 @@ func (t *Transport) watchInstall(rpc raft.RPC, args *raft.InstallSnapshotRequest
 		case answer := <-answered:
 			t.arriving.CompareAndSwap(snapshot, nil)
 			if resp, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && resp.Success {
-				t.noteOrigin(args.LastLogIndex, args.LastLogTerm)
 				t.member.Installed(args.LastLogIndex, args.LastLogTerm)
 			}
 			skip(snapshot.from)

@@ -24,7 +24,7 @@ func (b *beaten) SetHeartbeatHandler(handle func(raft.RPC)) { b.handle = handle 
 func newBeaten(t *testing.T) *beaten {
 	addr, wire := raft.NewInmemTransport("")
 	b := &beaten{Wire: wire, log: heldLog{raft.NewInmemStore(), make(chan struct{}, 1)}}
-	config, snapshots, trans := raft.DefaultConfig(), raft.NewInmemSnapshotStore(), New(Member{Checkpoint: willing().Checkpoint, Silence: time.Second / 2}, b)
+	config, snapshots, trans := raft.DefaultConfig(), raft.NewInmemSnapshotStore(), New(Member{Silence: time.Second / 2}, b)
 	config.LocalID, config.LogOutput = "old", io.Discard
 	err := raft.BootstrapCluster(config, b.log, b.log, snapshots, trans, raft.Configuration{Servers: []raft.Server{{ID: "old", Address: addr}}})
 	must(t, err)

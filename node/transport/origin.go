@@ -24,7 +24,7 @@ const standIn raft.LogType = 0xff
 // errStandIn has raft try again. Then it does not find the entry before, and sends the table.
 var errStandIn = errors.New("the log does not reach back to what the follower needs")
 
-// StandIn gives something for the last entry of this member's checkpoint, of the table that it has started from or was sent last,
+// StandIn gives something for the last entry of this member's checkpoint, of the table that its log goes on from,
 // or of a snapshot that this leader has sent, if there is one of that index. It is for the entry just before the log's first.
 func (t *Transport) StandIn(index uint64) (_ raft.Log, ok bool) {
 	if index <= 1 { // entry 1 has none before it that raft could miss
@@ -33,25 +33,18 @@ func (t *Transport) StandIn(index uint64) (_ raft.Log, ok bool) {
 	if last, term := t.member.Checkpoint(); last == index {
 		return raft.Log{Index: index, Term: term, Type: standIn}, true
 	}
+	if term, ok := t.member.Origin(index); ok {
+		return raft.Log{Index: index, Term: term, Type: standIn}, true
+	}
 	peers := t.led()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.origin.index == index {
-		return raft.Log{Index: index, Term: t.origin.term, Type: standIn}, true
-	}
 	for _, f := range peers {
 		if f.snapshot.index == index {
 			return raft.Log{Index: index, Term: f.snapshot.term, Type: standIn}, true
 		}
 	}
 	return raft.Log{}, false
-}
-
-// noteOrigin is told the last entry of a table that the member goes on from.
-func (t *Transport) noteOrigin(index, term uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.origin = position{index, term}
 }
 
 // hasStandIn says whether raft has taken a stand-in for an entry. It may if the log was replaced while it

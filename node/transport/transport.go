@@ -47,7 +47,6 @@ type Transport struct {
 	raft      standpoint // nil before Begin
 	peers     map[raft.ServerID]*follower
 	committed position // the last that is worth telling
-	origin    position // see noteOrigin
 }
 
 // Member is what a Transport asks of the member that it works for.
@@ -64,6 +63,8 @@ type Member struct {
 	Installed func(index, term uint64)
 	// Checkpoint is the last entry of the table on the member's disk.
 	Checkpoint func() (index, term uint64)
+	// Origin gives the term of an entry, if it is the last one of the table that the member's log goes on from.
+	Origin func(index uint64) (term uint64, ok bool)
 	// Following gives entries of the member's log that come right after some which are about to be sent, and may go with them.
 	Following func(sent []*raft.Log) []*raft.Log
 	// Takes is the last entry that the member's state machine may be given now, while it follows. It is

@@ -39,6 +39,7 @@ func willing() Member {
 	return Member{
 		MayStand: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
 		Checkpoint: func() (_, _ uint64) { return 0, 0 },
+		Origin:     func(uint64) (uint64, bool) { return 0, false },
 		Installed:  func(_, _ uint64) {},
 		Following:  func([]*raft.Log) []*raft.Log { return nil },
 	}

@@ -15,6 +15,7 @@ import (
 // disk is what outlives a process. The group's mutex guards it.
 type disk struct {
 	log     []raft.Log
+	origin  position // see raftfsm.LogBeside
 	numbers map[string]uint64
 	texts   map[string][]byte
 	meta    raft.SnapshotMeta // of the table
@@ -22,7 +23,7 @@ type disk struct {
 }
 
 func (d *disk) clone() *disk {
-	return &disk{slices.Clone(d.log), maps.Clone(d.numbers), maps.Clone(d.texts), d.meta, d.table}
+	return &disk{slices.Clone(d.log), d.origin, maps.Clone(d.numbers), maps.Clone(d.texts), d.meta, d.table}
 }
 
 // bounds are those of the log; zeros, if it is empty.
@@ -115,6 +116,11 @@ func (f files) GetLog(index uint64, out *raft.Log) error {
 	return nil
 }
 
+func (f files) origin(index uint64) (term uint64, ok bool) {
+	f.look(func(d *disk) { term, ok = d.origin.term, d.origin.index == index })
+	return term, ok
+}
+
 func (f files) StoreLog(l *raft.Log) error { return f.StoreLogs([]*raft.Log{l}) }
 
 func (f files) StoreLogs(logs []*raft.Log) error {
@@ -122,6 +128,9 @@ func (f files) StoreLogs(logs []*raft.Log) error {
 	f.write(f.weather().crash/100, func(d *disk) {
 		if !f.lives() {
 			return
+		}
+		if len(d.log) == 0 {
+			d.origin = d.table.position()
 		}
 		for _, l := range logs {
 			f.history.stores(f.id, l, d.end())

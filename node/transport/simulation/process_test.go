@@ -55,7 +55,7 @@ func (g *group) start(m *member) *process {
 	p.wire = &wire{process: p, requests: make(chan raft.RPC)}
 	p.trans = transport.New(transport.Member{
 		MayStand: func() error { return nil }, Meet: func(raft.ServerID) error { return nil },
-		Overtake: p.overtake, Installed: p.installed, Following: p.following,
+		Overtake: p.overtake, Installed: p.installed, Following: p.following, Origin: files{p}.origin,
 		Checkpoint: func() (_, _ uint64) { at := p.checkpointed(); return at.index, at.term },
 		Takes:      p.takes, Applied: p.further, Silence: c.HeartbeatTimeout / 3, Absence: c.HeartbeatTimeout,
 	}, p.wire)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -19,9 +20,14 @@ import (
 // copyOf copies a member's folder, as cp does while the member runs or not.
 func copyOf(t testing.TB, dir string) string {
 	t.Helper()
-	to := filepath.Join(t.TempDir(), filepath.Base(dir))
-	must(t, folder.Copy(t.Context(), dir, to))
-	return to
+	for left := 10; ; left-- {
+		to := filepath.Join(t.TempDir(), filepath.Base(dir))
+		err := folder.Copy(t.Context(), dir, to)
+		if left == 0 || !errors.Is(err, os.ErrNotExist) { // or the member has put a new file in the place of another just then
+			must(t, err)
+			return to
+		}
+	}
 }
 
 // denials catches what a member says that must not go on, by its folder.

@@ -52,9 +52,9 @@ func (l LogBeside) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 
 // StoreLogs implements raft.LogStore.
 func (l LogBeside) StoreLogs(entries []*raft.Log) error {
-	last, err := l.LastIndex()
+	last, err := l.inner.LastIndex() // an append does not queue with readers
 	if err != nil {
-		return err
+		return l.check("reading the log's last index", err)
 	}
 	if last == 0 && len(entries) > 0 {
 		_, at := l.db.Checkpointed()

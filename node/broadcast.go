@@ -196,7 +196,7 @@ func (n *Node) sendBatch(ctx context.Context, id, method string, body []byte) er
 	defer cancel()
 	addr := n.calls.book.Find(id)
 	if addr == "" {
-		return fault.New(fault.Unreachable, "the address of member "+id+" is not known")
+		return errNoAddress(id)
 	}
 	_, err := n.calls.ask(ctx, id, addr, method, body)
 	return err

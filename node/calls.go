@@ -147,9 +147,14 @@ func newCallClient(g *link.Guard, book *transport.Book) *callClient {
 func (c *callClient) call(ctx context.Context, id, method string, args, out any) error {
 	addr := c.book.Find(id)
 	if addr == "" {
-		return fault.New(fault.Unreachable, "the address of member "+id+" is not known")
+		return errNoAddress(id)
 	}
 	return c.callAt(ctx, id, addr, method, args, out)
+}
+
+// errNoAddress is for a member that the book does not know.
+func errNoAddress(id string) error {
+	return fault.New(fault.Unreachable, "the address of member "+id+" is not known")
 }
 
 // notConnected says whether a request has failed before any of it was sent.

@@ -103,7 +103,7 @@ func (n *Node) carryHere(ctx context.Context) error {
 func (n *Node) carryTo(ctx context.Context, leader string) (err error) {
 	addr := n.book.Find(leader)
 	if addr == "" {
-		return errors.New("its address has not arrived yet")
+		return errNoAddress(leader)
 	}
 	conn, life, err := link.Dial(ctx, n.guard, link.ProtoWrites, leader, addr)
 	if err != nil {

@@ -172,8 +172,7 @@ func TestAMemberInQuarantinePassesOnItsLogFromTheFirstEntry(t *testing.T) {
 			must(t, m.checkpointAt(t.Context(), m.Applied()))
 			g.kill(l)
 			if restarts {
-				g.kill(damaged)
-				g.restart(damaged, damagedDir)
+				g.again(damaged)
 			}
 			g.restart(sound, soundDir)
 			g.wait("the sound one to lead", g.members[sound].IsLeader)

@@ -182,3 +182,23 @@ func TestAMemberInQuarantinePassesOnItsLogFromTheFirstEntry(t *testing.T) {
 		})
 	}
 }
+
+// raft installs a backup at the leader by another way than a snapshot at a follower.
+func TestWhoHasRestoredABackupKnowsTheEntryBeforeItsLog(t *testing.T) {
+	t.Parallel()
+	g := form(t, 1, renewing)
+	file := g.backupOfX()
+	_, err := g.members[0].Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
+	must(t, err)
+	_, restored := g.members[0].db.Checkpointed()
+
+	g.do(g.members[0], "SET", "x", "later")
+	must(t, g.members[0].checkpointAt(t.Context(), g.members[0].Applied()))
+	g.again(0)
+
+	m := g.members[0]
+	var before raft.Log
+	if err := (keptLog{m.logs, m}).GetLog(restored.Index, &before); err != nil || before.Term != restored.Term {
+		t.Errorf("entry %d is of term %d (%v), want %d", restored.Index, before.Term, err, restored.Term)
+	}
+}

@@ -172,7 +172,7 @@ func TestAMemberKnowsThatItHasMissedBroadcasts(t *testing.T) {
 		tells.book.Announce(other, address)
 		g.members[2].book.Announce(other, address)
 	}
-	findAt(ports.Node.Free(t))
+	findAt(ports.Free(t))
 	lose("meanwhile")
 	findAt(address)
 	g.wait("word of it", func() bool { return missed.Load() == 1 })

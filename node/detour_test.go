@@ -28,7 +28,7 @@ func TestBroadcastsTakeADetour(t *testing.T) {
 	}
 	say()
 	address := tells.book.Find(other)
-	tells.book.Announce(other, ports.Node.Free(t))
+	tells.book.Announce(other, ports.Free(t))
 	say()
 	g.wait("the detour to be kept", func() bool { return tells.broadcasts.detour(other) != "" })
 	say()

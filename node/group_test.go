@@ -134,7 +134,7 @@ func (g *group) options(dir string) Options {
 func (g *group) newcomer(dir string) Options {
 	o := g.options(dir)
 	if o.Listen == "" { // or tune has chosen both
-		o.Cluster = ports.Node.Free(g.t)
+		o.Cluster = ports.Free(g.t)
 	}
 	return o
 }

@@ -43,7 +43,7 @@ func TestALeaderStaysWhenAllLinesAreThin(t *testing.T) {
 	addresses := map[string][2]string{}
 	g := form(t, 3, func(o *Options) {
 		if _, ok := addresses[o.Dir]; !ok {
-			listen := ports.Node.Free(t)
+			listen := ports.Free(t)
 			addresses[o.Dir] = [2]string{thinLine(t, listen, 4<<20), listen}
 		}
 		o.Cluster, o.Listen = addresses[o.Dir][0], addresses[o.Dir][1]

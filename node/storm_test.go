@@ -136,7 +136,7 @@ func (s *storm) supervise() {
 			}
 			s.ended.Delete(m.opt.Dir)
 			if rand.N(8) == 0 && s.moves.Swap(false) {
-				s.members[i] = s.startAt(m.opt.Dir, ports.Node.Free(s.t))
+				s.members[i] = s.startAt(m.opt.Dir, ports.Free(s.t))
 			} else {
 				s.restart(i, m.opt.Dir)
 			}

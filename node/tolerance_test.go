@@ -18,18 +18,18 @@ func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 	one, other := followers[0], followers[1].NodeID()
 	address := one.book.Find(other)
 	g.wait("the status to tell who does not reach whom", func() bool {
-		one.book.Announce(other, ports.Node.Free(t))
+		one.book.Announce(other, ports.Free(t))
 		s := leader.Status(t.Context())
 		return s.FailureTolerance == 0 && slices.ContainsFunc(s.Members, func(m Member) bool {
 			return m.ID == one.NodeID() && slices.Equal(m.Unreached, []string{other})
 		})
 	})
 	g.wait("the leader to be needed", func() bool {
-		one.book.Announce(other, ports.Node.Free(t))
+		one.book.Announce(other, ports.Free(t))
 		return leader.without(t.Context(), leader.NodeID()).allow("removed", true) != nil
 	})
 	g.wait("a metric to tell", func() bool {
-		one.book.Announce(other, ports.Node.Free(t))
+		one.book.Announce(other, ports.Free(t))
 		return one.unreached.Load() == 1
 	})
 	one.book.Announce(other, address)
@@ -46,7 +46,7 @@ func TestAFollowerThatCannotCallTheLeaderSaysSo(t *testing.T) {
 		return slices.ContainsFunc(leader.Status(t.Context()).Members, func(m Member) bool { return m.ID == follower.NodeID() && m.OneWay })
 	}
 	g.wait("the status to tell", func() bool {
-		follower.book.Announce(leader.NodeID(), ports.Node.Free(t))
+		follower.book.Announce(leader.NodeID(), ports.Free(t))
 		return told()
 	})
 	follower.book.Announce(leader.NodeID(), leader.Cluster())

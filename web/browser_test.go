@@ -48,7 +48,7 @@ type member struct {
 func startMember(t *testing.T) *member {
 	t.Helper()
 	m := &member{t: t, o: server.Options{
-		Dir: t.TempDir(), HTTP: ports.Web.Free(t), RESP: "127.0.0.1:0", Cluster: ports.Web.Free(t),
+		Dir: t.TempDir(), HTTP: ports.Free(t), RESP: "127.0.0.1:0", Cluster: ports.Free(t),
 		Demo: "demo", Seed: shop, NoRateLimits: true, Log: slog.New(slog.DiscardHandler),
 	}}
 	formed, err := server.Form(context.Background(), m.o)
@@ -143,7 +143,7 @@ func TestWidgetOnACustomersPage(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 	m := startMember(t)
-	dead := "http://" + ports.Web.Free(t)
+	dead := "http://" + ports.Free(t)
 	hosts := []string{dead, m.url}
 	snippet, err := web.Snippet("demo", hosts)
 	if err != nil {

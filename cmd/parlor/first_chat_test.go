@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -253,7 +253,7 @@ func layOutGroup(t *testing.T, n int, seed [][]string, serveArgs ...string) *loc
 	if testing.Short() {
 		t.Skip("starts real nodes")
 	}
-	g := newLocalGroup(t.TempDir(), n, freePorts(t, n))
+	g := newLocalGroup(t.TempDir(), n, ports.Hundred(t))
 	g.seed = filepath.Join(g.dir, "seed.json")
 	g.serveArgs = serveArgs
 	if err := writeSeed(g.seed, seed); err != nil {
@@ -269,24 +269,6 @@ func layOutGroup(t *testing.T, n int, seed [][]string, serveArgs ...string) *loc
 	})
 	return g
 }
-
-// freePorts finds a multiple of 100 such that all ports of a local group
-// counted from there are free. It looks below the range from which the kernel
-// takes outgoing ports, so that nobody takes them by chance before the nodes do.
-func freePorts(t *testing.T, n int) int {
-	t.Helper()
-	for i := range 180 {
-		base := 12000 + (os.Getpid()+int(portRound.Add(1))+i)%180*100
-		if newLocalGroup("", n, base).checkPorts() == nil {
-			return base
-		}
-	}
-	t.Fatal("found no free ports")
-	return 0
-}
-
-// portRound makes tests of one run look for ports in different places.
-var portRound atomic.Int64
 
 // leader finds the node that leads now.
 func (g *localGroup) leader(t *testing.T) *member {

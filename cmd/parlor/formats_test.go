@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -35,7 +36,7 @@ func TestBackupsOfEveryFormatRestore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			g := newLocalGroup(t.TempDir(), 1, freePorts(t, 1))
+			g := newLocalGroup(t.TempDir(), 1, ports.Hundred(t))
 			m := g.members[0]
 			t.Cleanup(func() { _ = m.kill() })
 			if _, err := parlor(t.Context(), "restore", file, "--data-dir", m.dataDir, "--cluster", m.cluster, "--http", m.http, "--resp", m.resp); err != nil {

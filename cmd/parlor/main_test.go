@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/parlorchat/parlor/testdata/long"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata/script")
@@ -56,12 +57,12 @@ func TestScripts(t *testing.T) {
 }
 
 // scriptPorts finds free ports: "ports base" sets base so that ${base}00 to
-// ${base}39 are free.
+// ${base}99 are free.
 func scriptPorts(t *testing.T, ts *testscript.TestScript, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: ports variable")
 	}
-	ts.Setenv(args[0], fmt.Sprint(freePorts(t, 9)/100))
+	ts.Setenv(args[0], fmt.Sprint(ports.Hundred(t)/100))
 }
 
 // scriptToken takes a token out of JSON: "token file variable [id]"; with id,

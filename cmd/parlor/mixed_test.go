@@ -18,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/parlorchat/parlor/node"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // previousFile names the commit of the program that a group may be upgraded
@@ -149,7 +150,7 @@ func goBuild(t *testing.T, source, program string, flags ...string) {
 // startPrograms starts a group of three that runs a program.
 func startPrograms(t *testing.T, program string) *localGroup {
 	t.Helper()
-	g := newLocalGroup(t.TempDir(), 3, freePorts(t, 3))
+	g := newLocalGroup(t.TempDir(), 3, ports.Hundred(t))
 	g.seed = filepath.Join(g.dir, "seed.json")
 	g.serveArgs = []string{"--rate-limits=false"}
 	if err := writeSeed(g.seed, demoSite()); err != nil {
@@ -329,7 +330,7 @@ func (g *localGroup) agree(t *testing.T) {
 // to work at a level.
 func backupRestores(t *testing.T, program, file string, level int) {
 	t.Helper()
-	g := newLocalGroup(t.TempDir(), 1, freePorts(t, 1))
+	g := newLocalGroup(t.TempDir(), 1, ports.Hundred(t))
 	m := g.members[0]
 	m.program = program
 	if _, err := m.parlor(t.Context(), "restore", file, "--data-dir", m.dataDir, "--cluster", m.cluster, "--http", m.http, "--resp", m.resp); err != nil {

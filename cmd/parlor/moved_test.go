@@ -16,6 +16,7 @@ import (
 	"github.com/parlorchat/parlor/node"
 	"github.com/parlorchat/parlor/node/folder"
 	"github.com/parlorchat/parlor/testdata/long"
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // TestThreeMachinesMoveToAnotherNetwork: all were switched off, and none has
@@ -34,7 +35,7 @@ func TestThreeMachinesMoveToAnotherNetwork(t *testing.T) {
 	g.joinedQuietly(t)
 
 	// One of the addresses that the operator gives is of the old network.
-	base, old := freePorts(t, 3), g.members[0].cluster
+	base, old := ports.Hundred(t), g.members[0].cluster
 	for i, m := range g.members {
 		m.cluster = fmt.Sprintf("127.0.0.%d:%d", i+2, base+21+i)
 	}

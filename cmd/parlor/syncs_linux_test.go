@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -171,12 +172,17 @@ var mayBeLost = regexp.MustCompile(`(/lock|/checkpoint\.journal\.tmp|/free\.sum|
 func unsynced(calls []call, dir string, named map[string]bool) (faults []string) {
 	contents, names := map[string]bool{}, map[string]bool{} // that are not on disk
 	there := map[string]bool{}                              // to open these with O_CREAT makes nothing
+	renamed := map[string]string{}                          // a call has the name that its file had when it began
 	for _, c := range calls {
 		if !strings.HasPrefix(c.path, dir) {
 			continue
 		}
+		if c.does == "write" || c.does == "sync" {
+			c.path = cmp.Or(renamed[c.path], c.path)
+		}
 		switch c.does {
 		case "make":
+			delete(renamed, c.path)
 			if !there[c.path] {
 				names[c.path] = true
 			}
@@ -193,6 +199,8 @@ func unsynced(calls []call, dir string, named map[string]bool) (faults []string)
 				faults = append(faults, c.to+" gets its name before it is on disk")
 			}
 			names[c.to], there[c.to], named[filepath.Base(c.to)] = true, true, true
+			renamed[c.path] = c.to
+			delete(renamed, c.to)
 			delete(contents, c.to)
 			fallthrough
 		case "remove":

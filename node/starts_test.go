@@ -17,17 +17,24 @@ import (
 	"github.com/parlorchat/parlor/storage/command"
 )
 
-// copyOf copies a member's folder, as cp does while the member runs or not.
+// copyOf copies a member's folder, whether the member runs or not. It begins anew if that has replaced a
+// file meanwhile: the copy could tell of an entry that its log does not have.
 func copyOf(t testing.TB, dir string) string {
 	t.Helper()
-	for left := 10; ; left-- {
-		to := filepath.Join(t.TempDir(), filepath.Base(dir))
-		err := folder.Copy(t.Context(), dir, to)
-		if left == 0 || !errors.Is(err, os.ErrNotExist) { // or the member has put a new file in the place of another just then
+	identity := func() string {
+		content, err := os.ReadFile(filepath.Join(dir, folder.IdentityFile))
+		must(t, err)
+		return string(content)
+	}
+	for range 10 {
+		to, before := filepath.Join(t.TempDir(), filepath.Base(dir)), identity()
+		if err := folder.Copy(t.Context(), dir, to); !errors.Is(err, os.ErrNotExist) && identity() == before {
 			must(t, err)
 			return to
 		}
 	}
+	t.Fatalf("%s changes whenever it is copied", dir)
+	return ""
 }
 
 // denials catches what a member says that must not go on, by its folder.

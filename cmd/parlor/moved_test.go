@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -88,7 +89,9 @@ func TestThreeMachinesMoveToAnotherNetwork(t *testing.T) {
 func (g *localGroup) isCloned(t *testing.T, original *member) {
 	t.Helper()
 	clone := &member{name: "clone", dataDir: filepath.Join(g.dir, "clone")}
-	if out, err := exec.Command("cp", "-a", original.dataDir, clone.dataDir).CombinedOutput(); err != nil {
+	const atOneMoment = `trap 'kill -CONT $0' EXIT; kill -STOP $0 && cp -a "$1" "$2"`
+	p, _ := original.process()
+	if out, err := exec.Command("sh", "-c", atOneMoment, strconv.Itoa(p.Pid), original.dataDir, clone.dataDir).CombinedOutput(); err != nil {
 		t.Fatalf("cp: %v: %s", err, out)
 	}
 	serve := []string{"serve", "--cluster", "127.0.0.1:0", "--http", "127.0.0.1:0", "--resp", "127.0.0.1:0"}

@@ -118,6 +118,7 @@ func TestBrowsersHaveRoomOfTheirOwn(t *testing.T) {
 		t.Cleanup(dialRaw(t, m.http).close)
 	}
 	eventually(t, "a browser to be turned away", func() bool {
+		t.Cleanup(dialRaw(t, m.http).close) // who asked whether it is ready may have had the place of one of the hundred
 		return strings.HasPrefix(refusalAt(t, m.http, "GET /livez HTTP/1.1\r\nHost: parlor\r\nConnection: close\r\n\r\n"), "HTTP/1.1 503 ")
 	})
 	if got := refusalAt(t, m.resp, "QUIT\r\n"); got != "+OK\r\n" {

@@ -58,12 +58,16 @@ func (m *mill) grind(slow ...*Node) {
 // finish lets all go.
 func (m *mill) finish() {
 	m.held.Clear()
-	m.converge()
 	for _, n := range m.members {
-		if n != nil && (get(m.t, n, "corn") != "flour" || n.LongEntry() != nil) {
-			m.t.Errorf("%s has %q, and is at %v", n.opt.Name, get(m.t, n, "corn"), n.LongEntry())
+		if n == nil {
+			continue
+		}
+		m.wait(n.opt.Name+" to be done", func() bool { return get(m.t, n, "corn") == "flour" && n.fsm.Applied() == n.db.State().Index })
+		if e := n.LongEntry(); e != nil {
+			m.t.Errorf("%s is done, and says that it %v", n.opt.Name, e)
 		}
 	}
+	m.converge()
 }
 
 func briefly(t *testing.T, ask func(context.Context) error) error {

@@ -190,15 +190,17 @@ func TestWhoHasRestoredABackupKnowsTheEntryBeforeItsLog(t *testing.T) {
 	file := g.backupOfX()
 	_, err := g.members[0].Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
 	must(t, err)
-	_, restored := g.members[0].db.Checkpointed()
+	term := g.members[0].raft.CurrentTerm()
 
 	g.do(g.members[0], "SET", "x", "later")
 	must(t, g.members[0].checkpointAt(t.Context(), g.members[0].Applied()))
 	g.again(0)
 
 	m := g.members[0]
+	first, err := m.logs.FirstIndex()
+	must(t, err)
 	var before raft.Log
-	if err := (keptLog{m.logs, m}).GetLog(restored.Index, &before); err != nil || before.Term != restored.Term {
-		t.Errorf("entry %d is of term %d (%v), want %d", restored.Index, before.Term, err, restored.Term)
+	if err := (keptLog{m.logs, m}).GetLog(first-1, &before); err != nil || before.Term != term {
+		t.Errorf("entry %d is of term %d (%v), want %d", first-1, before.Term, err, term)
 	}
 }

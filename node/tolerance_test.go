@@ -16,20 +16,20 @@ func TestFollowersThatDoNotReachEachOther(t *testing.T) {
 	leader := g.members[g.leader()]
 	followers := g.others(leader)
 	one, other := followers[0], followers[1].NodeID()
-	address := one.book.Find(other)
+	address, nowhere := one.book.Find(other), ports.Free(t)
 	g.wait("the status to tell who does not reach whom", func() bool {
-		one.book.Announce(other, ports.Free(t))
+		one.book.Announce(other, nowhere)
 		s := leader.Status(t.Context())
 		return s.FailureTolerance == 0 && slices.ContainsFunc(s.Members, func(m Member) bool {
 			return m.ID == one.NodeID() && slices.Equal(m.Unreached, []string{other})
 		})
 	})
 	g.wait("the leader to be needed", func() bool {
-		one.book.Announce(other, ports.Free(t))
+		one.book.Announce(other, nowhere)
 		return leader.without(t.Context(), leader.NodeID()).allow("removed", true) != nil
 	})
 	g.wait("a metric to tell", func() bool {
-		one.book.Announce(other, ports.Free(t))
+		one.book.Announce(other, nowhere)
 		return one.unreached.Load() == 1
 	})
 	one.book.Announce(other, address)
@@ -42,11 +42,12 @@ func TestAFollowerThatCannotCallTheLeaderSaysSo(t *testing.T) {
 	t.Parallel()
 	g := form(t, 3, func(o *Options) { o.Timing.Compare = 20 * time.Millisecond })
 	leader, follower := g.members[g.leader()], g.members[g.follower()]
+	nowhere := ports.Free(t)
 	told := func() bool {
 		return slices.ContainsFunc(leader.Status(t.Context()).Members, func(m Member) bool { return m.ID == follower.NodeID() && m.OneWay })
 	}
 	g.wait("the status to tell", func() bool {
-		follower.book.Announce(leader.NodeID(), ports.Free(t))
+		follower.book.Announce(leader.NodeID(), nowhere)
 		return told()
 	})
 	follower.book.Announce(leader.NodeID(), leader.Cluster())

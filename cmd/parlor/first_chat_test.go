@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // TestFirstChat is the whole path on three real nodes: a visitor and an agent

@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // backupsFolder has a backup of each format that was ever written, and beside

@@ -17,8 +17,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/parlorchat/parlor/testdata/ports"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/parlorchat/parlor/testdata/ports"
 )
 
 // What the visitor of the story says and is called: nothing of it may be in a
@@ -219,8 +220,7 @@ func (g *localGroup) inConversation(t *testing.T) (alice, ann *person, chat stri
 // newMember lays out one more node, which is stopped with the group.
 func (g *localGroup) newMember(t *testing.T, name string) *member {
 	t.Helper()
-	base := ports.Hundred(t)
-	m := newLocalGroup(g.dir, 1, base).members[0]
+	m := newLocalGroup(g.dir, 1, ports.Hundred(t)).members[0]
 	m.name, m.dataDir, m.logFile = name, filepath.Join(g.dir, name), filepath.Join(g.dir, name+".log")
 	t.Cleanup(func() { _ = m.kill() })
 	return m

@@ -166,7 +166,7 @@ func NewTable(lists ...[]Spec) *Table {
 			if s.Is(Write) == s.Is(ReadOnly) {
 				panic("command table: " + s.Name + " must be either Write or ReadOnly")
 			}
-			t.byName[s.Name] = s
+			t.byName[s.Name], t.byName[strings.ToLower(s.Name)] = s, s // the two spellings that clients use need no conversion
 			t.sorted = append(t.sorted, s)
 			t.levels.Newest = max(t.levels.Newest, s.Level)
 		}

@@ -256,6 +256,7 @@ func (p *proposal) reset() {
 // take gives what was proposed its replies.
 func (r *run) take(items []item, results []command.Result) {
 	r.s.server.noteCommit(r.s.server.stopwatch() - r.began)
+	r.s.server.pipelining.note(len(results))
 	r.s.noteOwn(results)
 	r.noteChanged(results)
 	var res command.Result

@@ -41,6 +41,7 @@ type Server struct {
 	bulk       *gate        // of what the Store is given
 	bulkDone   atomic.Int64 // by the stopwatch, when some was carried out last
 	crowd      crowdScale
+	pipelining pipelining
 	rates      rates
 	memory     memoryPeak
 	census     shared[census]
@@ -142,6 +143,9 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.loadACL(nil)
 	s.conns.Go(s.followACL)
 	s.conns.Go(s.keepHouse)
+	if config.Pipelining != nil {
+		s.conns.Go(func() { s.pipelining.watch(s.stop, config.Pipelining) })
+	}
 	s.conns.Go(func() { s.flusher.run(s.stop) })
 	s.unhear = store.OnBroadcast(broadcastTopic, s.hear)
 	s.unmiss = store.OnMissed(broadcastTopic, s.missed)

@@ -245,6 +245,7 @@ func runServe(cmd *cobra.Command, o server.Options, f serveFlags) error {
 	manager := newServiceManager(os.Getenv, o.Log)
 	o.Starting = manager.starting
 	o.Serving = func(alive func() error) { manager.serving(ctx, alive) }
+	o.Pipelining = spareProcessors()
 	useLargePages(ctx)
 	limitGC()
 	go paceGC(ctx)

@@ -117,7 +117,7 @@ func (l Limits) memory(table uint64) Finding {
 }
 
 func (l Limits) processors() Finding {
-	f := Finding{Check: "processors", Status: OK, Found: fmt.Sprintf("%d, of which parlor uses %d (GOMAXPROCS)", l.Processors, l.Threads)}
+	f := Finding{Check: "processors", Status: OK, Found: fmt.Sprintf("%d, on which parlor runs %d threads at a time (GOMAXPROCS)", l.Processors, l.Threads)}
 	q := l.Quota
 	throttled := float64(q.Throttled) / float64(max(q.Periods, 1))
 	if q.Processors > 0 {

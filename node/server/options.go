@@ -81,6 +81,9 @@ type Options struct {
 	// Serving, if any, is called once the doors answer, which is before the
 	// member knows a leader. alive says what is stuck inside the process.
 	Serving func(alive func() error)
+	// Pipelining, if any, is resp.Config.Pipelining. It is first called when all parts are made,
+	// some of which go by the processors that there are then.
+	Pipelining func(on bool)
 	// Ready, if any, is called once the member takes requests, with the
 	// addresses it listens on, and with the setup token as long as there is no
 	// administrator, if the group was formed in this folder.

@@ -361,7 +361,7 @@ func (s *server) warnings() (list []string) {
 func (s *server) openRESP(door net.Listener, secure *crowd.TLS) error {
 	config := resp.Config{
 		Addr: s.o.RESP, Password: s.o.RESPPassword, Version: s.o.Version, Status: s.respStatus, Others: s.member.Neighbours, HeldUp: s.heldUp, Debug: s.o.RESPDebug,
-		TLS: secure, Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory,
+		TLS: secure, Crowded: s.room.crowded, ClientMemory: s.o.RESPMemory, Pipelining: s.o.Pipelining,
 	}
 	for _, notice := range config.Notices() {
 		s.log.Warn(notice)

@@ -93,7 +93,7 @@ type Config struct {
 	// HeldUp says which write has kept readers from the Store for a second or more, for people; empty:
 	// none has. It must not wait. Nil: none ever does.
 	HeldUp func() string
-	// Pipelining is told when writes begin to come mostly in pipelines, ten thousand a second or more, and
+	// Pipelining is told when writes in pipelines begin to outnumber the others by ten thousand a second, and
 	// when they have not for a second. It is called by one goroutine, and may wait. Nil: nobody is told.
 	Pipelining func(on bool)
 }

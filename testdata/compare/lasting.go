@@ -106,12 +106,12 @@ func compareLasting(binary string, only *regexp.Regexp, duration time.Duration) 
 		if !only.MatchString(l.name) {
 			continue
 		}
-		err := besideRedis(binary, false, func(data string) error {
+		err := besideRedis(binary, false, func(both pair) error {
 			ours, theirs, err := inRounds(1, func(port int) (lasted, error) { return l.run(fmt.Sprintf("127.0.0.1:%d", port), duration) })
 			if err != nil {
 				return err
 			}
-			table, err := os.Stat(filepath.Join(data, "table", "data.db"))
+			table, err := os.Stat(filepath.Join(both.data, "table", "data.db"))
 			if err != nil {
 				return err
 			}

@@ -13,7 +13,8 @@
 // subscribers, with -single -turns in pipelines that read what they have written, and
 // in queues, with -single -caches beside clients who cache keys or listen to their events.
 // With -group as well, the node follows in a group of three: that shows what asks the others more often than it must.
-// With -lasting it compares the two under loads that could go on for ever.
+// With -lasting it compares the two under loads that could go on for ever, with -apart
+// under those of -single, in long runs in which neither works in the other's time.
 //
 // It needs etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
 // data in a temporary folder. With -uhaha (the program of its examples/kvdb) and -rqlite
@@ -73,12 +74,16 @@ func main() {
 	caches := flag.Bool("caches", false, "with -single: beside clients who cache keys or listen to their events, rounds of -seconds")
 	group := flag.Bool("group", false, "with -single: the node is a follower in a group of three")
 	lasting := flag.Bool("lasting", false, "one node beside one Redis instead, under loads that take away what they write, for -seconds each")
+	apart := flag.Bool("apart", false, "one node beside one Redis instead, each stopped while the other one is measured, in rounds of -seconds for each")
 	secure := flag.Bool("tls", false, "one node beside one Redis instead, both over TLS, in rounds of -requests")
 	only := regexp.MustCompile("")
 	flag.TextVar(only, "only", only, "measure rows alone whose names match this regular expression")
 	flag.Parse()
 	if *lasting {
 		end(compareLasting(*binary, only, time.Duration(*seconds)*time.Second))
+	}
+	if *apart {
+		end(compareApart(*binary, only, *rounds, time.Duration(*seconds)*time.Second))
 	}
 	if *secure {
 		end(compareOverTLS(*binary, only, *rounds, *requests))
@@ -99,7 +104,7 @@ func main() {
 		case *turns:
 			compare = func() error { return compareTurns(only, *rounds, time.Duration(*seconds)*time.Second) }
 		}
-		end(besideRedis(*binary, *group, func(string) error { return compare() }))
+		end(besideRedis(*binary, *group, func(pair) error { return compare() }))
 	}
 	end(run(programs{parlor: *binary, etcd: *etcd, uhaha: *uhaha, rqlite: *rqlite}, only, *clients, *seconds, *rounds))
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"syscall"
 )
 
 // With -single, one node of Parlor stands beside one Redis, both answering
@@ -148,8 +149,21 @@ func (n *parlorNode) start(dir string) error {
 
 const redisPort = basePort + 70
 
-// besideRedis starts both servers and runs fn, which is told the data folder of a node that is not in a group.
-func besideRedis(binary string, inGroup bool, fn func(data string) error) error {
+// server is Parlor or Redis, in one process or several.
+type server interface {
+	start(dir string) error
+	signal(syscall.Signal)
+	stop()
+}
+
+// pair is both servers while they run.
+type pair struct {
+	byPort map[int]server
+	data   string // the folder of a node that is not in a group
+}
+
+// besideRedis starts both servers and runs fn.
+func besideRedis(binary string, inGroup bool, fn func(pair) error) error {
 	binary, err := filepath.Abs(binary) // the servers run in folders of their own
 	if err != nil {
 		return err
@@ -159,10 +173,7 @@ func besideRedis(binary string, inGroup bool, fn func(data string) error) error 
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	var parlor interface {
-		start(dir string) error
-		stop()
-	} = &parlorNode{binary: binary}
+	var parlor server = &parlorNode{binary: binary}
 	if inGroup {
 		parlor = &parlorGroup{binary: binary}
 	}
@@ -181,21 +192,17 @@ func besideRedis(binary string, inGroup bool, fn func(data string) error) error 
 			return fmt.Errorf("starting %s: %w", s.name, err)
 		}
 	}
-	return fn(filepath.Join(dir, "parlor", "node"))
+	return fn(pair{map[int]server{nodePort: parlor, redisPort: redis}, filepath.Join(dir, "parlor", "node")})
 }
 
-// compareSingle prints a table of both servers. only chooses rows by names such as "SET 50x16".
+// compareSingle prints a table of both servers.
 func compareSingle(loads []load, only *regexp.Regexp, rounds, requests int) error {
 	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range loads {
-		if l.before != nil {
-			for _, port := range []int{nodePort, redisPort} {
-				if err := exec.Command("redis-benchmark", append([]string{"-p", strconv.Itoa(port)}, l.before...)...).Run(); err != nil {
-					return fmt.Errorf("%s: writing what is read: %w", l.name, err)
-				}
-			}
+		if err := l.prepare(); err != nil {
+			return err
 		}
-		if !only.MatchString(fmt.Sprintf("%s %dx%d", l.name, l.clients, l.pipeline)) {
+		if !only.MatchString(l.title()) {
 			continue
 		}
 		ours, theirs, err := inRounds(rounds, func(port int) (figure, error) { return l.run(port, requests) })
@@ -209,6 +216,28 @@ func compareSingle(loads []load, only *regexp.Regexp, rounds, requests int) erro
 	return nil
 }
 
+// prepare writes what the load reads, to both servers.
+func (l load) prepare() error {
+	if l.before == nil {
+		return nil
+	}
+	for _, port := range []int{nodePort, redisPort} {
+		if err := exec.Command("redis-benchmark", append([]string{"-p", strconv.Itoa(port)}, l.before...)...).Run(); err != nil {
+			return fmt.Errorf("%s: writing what is read: %w", l.name, err)
+		}
+	}
+	return nil
+}
+
+// title is what -only chooses by, such as "SET 50x16".
+func (l load) title() string { return fmt.Sprintf("%s %dx%d", l.name, l.clients, l.pipeline) }
+
+// client is the redis-benchmark that makes the load. It has not been started.
+func (l load) client(port, requests int) *exec.Cmd {
+	return exec.Command("redis-benchmark", append([]string{"-p", strconv.Itoa(port), "-c", strconv.Itoa(l.clients), "-P", strconv.Itoa(l.pipeline),
+		"-n", strconv.Itoa(requests), "-r", "100000", "--csv"}, l.args...)...)
+}
+
 // run carries a load out. A pipeline carries more requests in the same time.
 func (l load) run(port, requests int) (figure, error) {
 	switch {
@@ -217,10 +246,8 @@ func (l load) run(port, requests int) (figure, error) {
 	case l.pipeline > 1:
 		requests *= 4
 	}
-	args := append([]string{"-p", strconv.Itoa(port), "-c", strconv.Itoa(l.clients), "-P", strconv.Itoa(l.pipeline),
-		"-n", strconv.Itoa(requests), "-r", "100000", "--csv"}, l.args...)
 	var failed bytes.Buffer
-	cmd := exec.Command("redis-benchmark", args...)
+	cmd := l.client(port, requests)
 	cmd.Stderr = &failed
 	out, err := cmd.Output()
 	if err != nil {

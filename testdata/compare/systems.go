@@ -36,7 +36,22 @@ func (p *processes) launch(dir, name string, args ...string) error {
 	return nil
 }
 
+// signal reaches their children too, where Linux names them: Redis has one write its log anew.
+// It leaves out those that have ended, whose clients notice.
+func (p *processes) signal(s syscall.Signal) {
+	for _, cmd := range p.running {
+		_ = cmd.Process.Signal(s)
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", cmd.Process.Pid))
+		for child := range strings.FieldsSeq(string(children)) {
+			if pid, err := strconv.Atoi(child); err == nil {
+				_ = syscall.Kill(pid, s)
+			}
+		}
+	}
+}
+
 func (p *processes) stop() {
+	p.signal(syscall.SIGCONT) // see apart.go
 	for _, cmd := range p.running {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 	}

@@ -148,3 +148,41 @@ func TestAMemberThatHasComeToTheLongEntryKeepsUp(t *testing.T) {
 	m.wait("it to be as good as any", func() bool { return briefly(t, m.members[f].KeepsUp) == nil })
 	m.finish()
 }
+
+// An import and a command that takes long come into one entry. The import need not wait for it.
+func TestBulkIsAnsweredWhileTheRestOfItsEntryRuns(t *testing.T) {
+	t.Parallel()
+	m := formMill(t)
+	leader := m.members[m.leader()]
+	submit := func(times int, args ...string) <-chan []command.Result {
+		told := make(chan []command.Result, 1)
+		reqs := slices.Repeat([]command.Request{{Commands: []command.Args{command.New(args...)}, Bulk: true}}, times)
+		if leader.Submit(reqs, time.Minute, func(r []command.Result) { told <- r }, func() {}) == nil {
+			t.Fatalf("%s was not taken", args[0])
+		}
+		return told
+	}
+	m.wait("the leader's entries to be held back", leader.batcher.hold)
+	m.wait("those under way to land", leader.batcher.idle)
+	submit(1, "SET", "before", "them")
+	m.wait("an entry to be made, behind which all else waits", func() bool {
+		leader.pending.mu.Lock()
+		defer leader.pending.mu.Unlock()
+		return leader.pending.way.underWay > 0
+	})
+	const many = 256
+	m.held.Store(leader.opt.Name, true)
+	imported := submit(many, "INCR", "sacks")
+	submit(many, "GRIND", "corn")
+	leader.batcher.release()
+
+	m.wait("the import to be answered", func() bool { return len(imported) > 0 })
+	last := (<-imported)[many-1]
+	if last.Err != nil || last.Replies[0].Int != many || leader.fsm.Applied() >= last.Index {
+		t.Errorf("the import was told %+v, at entry %d", last, leader.fsm.Applied())
+	}
+	if briefly(t, leader.ReadIndex) == nil {
+		t.Error("the leader could be read in the middle of the entry")
+	}
+	m.finish()
+}

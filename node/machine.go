@@ -202,7 +202,7 @@ func (m *machine) openState(n *Node) error {
 	opened := time.Now()
 	m.fsm = raftfsm.New(raftfsm.Config{
 		DB: m.db, Table: n.opt.Table, Node: n.id.Origin(), Boot: n.pending.boot,
-		Waiter: n.pending, Observer: n.observe, Effects: n.effects.tell, TooMuch: n.tooMuch, Fatal: n.opt.Fatal, Logger: n.log,
+		Waiter: n.pending, Eager: n.pending.eager, Observer: n.observe, Effects: n.effects.tell, TooMuch: n.tooMuch, Fatal: n.opt.Fatal, Logger: n.log,
 		AtHand:    []string{membersKey, removedKey, learnersKey, drainingKey, alarmsKey},
 		Stopwatch: func() time.Duration { return time.Since(opened) },
 	})

@@ -282,6 +282,14 @@ func (p *pending) Done(origin [16]byte, boot, seq uint64, r command.Result) {
 	}
 }
 
+// eager is raftfsm.Config.Eager. With bulk an entry is long, and its first clients can be answered and ask again
+// while it runs. Answers to single commands are cheaper all together.
+func (p *pending) eager() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.way.loads.bulk.commands > 0
+}
+
 // issued is the number that the next request will have.
 func (p *pending) issued() uint64 {
 	p.mu.Lock()

@@ -37,7 +37,7 @@ func (f *FSM) applyLog(l *raft.Log) error {
 		return fmt.Errorf("entry %d: %w", l.Index, err)
 	}
 	if err := f.applyEntry(l, &e); err != nil {
-		return fmt.Errorf("entry %d: %w", l.Index, err)
+		return err
 	}
 	f.report(l.Index)
 	return nil
@@ -55,7 +55,7 @@ func (f *FSM) commit(batch *storage.Batch, l *raft.Log) {
 	f.trail.add(f.state)
 }
 
-// report tells the waiter what became of the requests of an entry.
+// report tells the waiter what became of the requests of an entry that have run since it was told last.
 func (f *FSM) report(index uint64) {
 	for i := range f.done {
 		o := &f.done[i]
@@ -100,10 +100,12 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 		// A command that panics does so on every node: better they all stop
 		// than that one of them leaves its effects out.
 		if p := recover(); p != nil {
-			batch.Abort()
 			err = fmt.Errorf("command %d (%.64q) panicked: %v; the entry can be looked at in the log under its index\n%s",
 				x.op, x.name, p, debug.Stack())
-		} else if err != nil {
+		}
+		if err != nil {
+			err = fmt.Errorf("entry %d: %w", l.Index, err)
+			f.halt(err) // before readers are let in: they would miss what reportAhead has told of
 			batch.Abort()
 		}
 	}()
@@ -133,6 +135,7 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 			}
 		}
 		f.window.forget(n)
+		x.reportAhead()
 	}
 	f.saveHistories(batch)
 	f.touched = append(f.touched, x.tx.Touched()...)
@@ -149,6 +152,20 @@ func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.heavy.Add(x.purse.memory.spent / heavyStep) // who sees it sees the rows, too
 	f.tellEffects()
 	return nil
+}
+
+// reportAhead is report in the middle of an entry, for Config.Eager. The entry is committed in the log, nothing
+// that comes later in it undoes a request, and who reads rows waits for its end. What is read without waiting
+// must not have changed, though. And while effects are recorded, answers would wait for these anyway.
+func (x *run) reportAhead() {
+	f := x.fsm
+	if x.left == 0 || len(f.done) == 0 || f.atHand.written || f.call.Level != f.Level() || x.recording {
+		return
+	}
+	if f.cfg.Eager != nil && f.cfg.Eager() {
+		f.report(f.call.Index)
+		x.lap = 0 // that was no request's time
+	}
 }
 
 // written is how many bytes of rows, and of replies to writes, the entry has come to so far.

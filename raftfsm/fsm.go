@@ -20,9 +20,9 @@ import (
 
 // Waiter is told what became of the requests that this node received.
 type Waiter interface {
-	// Done is called once for each request of this node that ran, after
-	// readers can see its effects; not for one that is skipped because it ran
-	// before. It must not block.
+	// Done is called once for each request of this node that ran; not for one that is
+	// skipped because it ran before. Whoever reads the table, Field or Level from then on
+	// sees its effects. It must not block. See also Config.Eager.
 	Done(origin [16]byte, boot, seq uint64, res command.Result)
 }
 
@@ -54,6 +54,9 @@ type Config struct {
 	Observer Observer // may be nil
 	Effects  Effects  // may be nil; see Record
 	TooMuch  TooMuch  // may be nil
+	// Eager says whether the Waiter wants to be told while the rest of an entry is still to run. Applied
+	// is behind then, and the table locked: neither of them may read it. nil: never.
+	Eager func() bool
 	// AtHand are keys of small hashes, which seldom change, for Field. Nothing of them may expire, and a command that
 	// changes one must name it first, as HSET and HDEL do.
 	AtHand []string
@@ -62,8 +65,8 @@ type Config struct {
 	// command knows of it. nil: Took is 0.
 	Stopwatch func() time.Duration
 	// Fatal is called if the node must not go on: it would differ from the
-	// others. It may return in tests; the FSM then does nothing more. nil:
-	// log it and exit with code 1.
+	// others. It must not read the table, which may be locked. It may return in
+	// tests; the FSM then does nothing more. nil: log it and exit with code 1.
 	Fatal  func(error)
 	Logger *slog.Logger // nil: slog.Default
 }
@@ -115,7 +118,7 @@ type FSM struct {
 	effects []command.Effect
 }
 
-// outcome is a result to be announced after the commit.
+// outcome is a result that the Waiter is still to be told.
 type outcome struct {
 	boot, seq uint64
 	result    command.Result
@@ -232,8 +235,10 @@ func (f *FSM) announce() {
 
 // halt stops the state machine for good.
 func (f *FSM) halt(err error) {
-	f.broken = err
-	f.cfg.Fatal(err)
+	if f.broken == nil {
+		f.broken = err
+		f.cfg.Fatal(err)
+	}
 }
 
 // Snapshot implements raft.FSM: it freezes the table, in constant time.

@@ -264,6 +264,7 @@ func (b *battery) players(seed uint64, prefix string, n uint64) ([]*player, erro
 		&news{channel: prefix + ":news"},
 		&caches{prefix: prefix + ":cache"},
 		&leases{prefix: prefix + ":lease"},
+		&imports{prefix: prefix + ":import"},
 	} {
 		p := &player{workload: l, history: &history{}}
 		for k := range b.clients {

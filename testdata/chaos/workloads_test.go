@@ -150,6 +150,28 @@ func TestLeasesAreChecked(t *testing.T) {
 	}
 }
 
+func TestImportsAreChecked(t *testing.T) {
+	first := did(1, 2, "import", "", int64(1), int64(2))
+	for _, c := range []struct {
+		name string
+		ops  []op
+		want string
+	}{
+		{"as it should be", []op{first, did(3, 4, "look", "", "OK", "2", "OK"), did(5, 6, "import", "", int64(3)), did(7, 8, "get", "", "3")}, ""},
+		{"a part of it is done", []op{first, never(3, refused, "import", ""), did(5, 6, "get", "", "30")}, ""},
+		{"one is in doubt", []op{did(1, 2, "import", "", serverError("UNKNOWN"), int64(2)), did(3, 4, "get", "", "2")}, ""},
+		{"answered and not there", []op{first, did(3, 4, "look", "", "OK", nil, "OK")}, "is 0, and had to be 2 to 2"},
+		{"lost", []op{first, did(3, 4, "import", "", int64(2))}, "is 2, and had to be 3 to 3"},
+		{"done twice", []op{first, did(3, 4, "get", "", "4")}, "is 4, and had to be 2 to 2"},
+		{"taken back", []op{never(1, unknown, "import", ""), did(3, 4, "get", "", "9"), did(5, 6, "get", "", "8")}, "is 8, and had to be 9 to"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			_, err := (&imports{}).check(c.ops)
+			found(t, err, c.want)
+		})
+	}
+}
+
 // The patches fit the sources as they are, and so do those that break them. That the program can be built of
 // them shows when the battery runs: the first time it takes minutes.
 func TestPatchesFit(t *testing.T) {

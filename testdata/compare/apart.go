@@ -10,6 +10,7 @@ import (
 	"net"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,14 +27,14 @@ import (
 // slice is how long one works at a time. It is below the time after which a leader doubts that he leads.
 const slice = 300 * time.Millisecond
 
-// compareApart prints a row for each of smallLoads, on servers of its own. Each server has round of each round.
+// compareApart prints a row for each of smallLoads, on servers of its own. round is the time that each has in one.
 func compareApart(binary string, only *regexp.Regexp, rounds int, round time.Duration) error {
 	fmt.Printf("| command | clients | pipeline | parlor | redis | parlor is | in the median round | with 95 %% |\n|---|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, l := range smallLoads() {
 		if !only.MatchString(l.title()) {
 			continue
 		}
-		if l.name == "GET" {
+		if l.name == "GET" { // no row before it has written to these servers
 			l.before = []string{"-n", "500000", "-r", "100000", "-P", "16", "SET", "key:__rand_int__", value}
 		}
 		err := besideRedis(binary, false, func(both pair) error {
@@ -61,17 +62,17 @@ type work struct {
 
 func (w work) perSecond() float64 { return float64(w.commands) / w.took.Seconds() }
 
-func together(slices []work) (sum work) {
-	for _, w := range slices {
+func together(all []work) (sum work) {
+	for _, w := range all {
 		sum.commands, sum.took = sum.commands+w.commands, sum.took+w.took
 	}
 	return sum
 }
 
 // inFigures gives one for each round. A slice by itself would be with a checkpoint or without.
-func inFigures(slices []work, rounds int) (figures []figure) {
-	for each := len(slices) / rounds; len(slices) > 0; slices = slices[each:] {
-		figures = append(figures, figure{perSecond: together(slices[:each]).perSecond()})
+func inFigures(all []work, rounds int) (figures []figure) {
+	for round := range slices.Chunk(all, len(all)/rounds) {
+		figures = append(figures, figure{perSecond: together(round).perSecond()})
 	}
 	return figures
 }

@@ -91,7 +91,7 @@ type run struct {
 	request   uint64         // number of the item's request, from 1, if it is this node's, which wants the replies
 }
 
-// applyEntry carries an entry out as one batch.
+// applyEntry carries an entry out as one batch. With an error it has halted the state machine already.
 func (f *FSM) applyEntry(l *raft.Log, e *reader) (err error) {
 	f.state.Clock = max(f.state.Clock, e.time)
 	batch := f.cfg.DB.Begin()

@@ -41,7 +41,7 @@ func (l *imports) settle(w *worker) error {
 func (l *imports) check(ops []op) (string, error) {
 	counted := 0
 	for key, of := range byKey(ops) {
-		n, err := checkCounter(key, of)
+		n, err := checkImports(key, of)
 		if err != nil {
 			return "", err
 		}
@@ -50,8 +50,8 @@ func (l *imports) check(ops []op) (string, error) {
 	return fmt.Sprintf("%d counted in pipelines", counted), nil
 }
 
-// checkCounter judges ops that were called one after the other, and gives the highest value that was told.
-func checkCounter(key string, ops []op) (least int, err error) {
+// checkImports judges the ops of one counter, which were called one after the other, and gives the highest value that was told.
+func checkImports(key string, ops []op) (least int, err error) {
 	most := 0
 	for _, o := range ops {
 		replies, adds := o.Out, 0

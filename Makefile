@@ -30,6 +30,8 @@ check: ## gofmt, vet (for macOS and Windows too), module checksums, staticcheck;
 	go mod verify
 	$(STATICCHECK) ./...
 	go -C testdata/chaos test -count=1 .
+	go -C testdata/powercut vet .
+	go -C testdata/compare vet .
 
 race: ## the packages with goroutines of their own, under the race detector
 	CGO_ENABLED=1 go test -race -run . -timeout 20m $(RACED)

@@ -34,9 +34,6 @@ func compareApart(binary string, only *regexp.Regexp, rounds int, round time.Dur
 		if !only.MatchString(l.title()) {
 			continue
 		}
-		if l.name == "GET" { // no row before it has written to these servers
-			l.before = []string{"-n", "500000", "-r", "100000", "-P", "16", "SET", "key:__rand_int__", value}
-		}
 		err := besideRedis(binary, false, func(both pair) error {
 			ours, theirs, err := l.runApart(both, rounds, round)
 			if err != nil {
@@ -79,7 +76,7 @@ func inFigures(all []work, rounds int) (figures []figure) {
 
 // runApart gives the work of each slice.
 func (l load) runApart(both pair, rounds int, round time.Duration) (ours, theirs []work, err error) {
-	if err := l.prepare(); err != nil {
+	if err := (stock{}).prepare(l); err != nil {
 		return nil, nil, err
 	}
 	runs := map[int]*longRun{}

@@ -16,7 +16,7 @@
 // With -lasting it compares the two under loads that could go on for ever, with -apart
 // under those of -single, in long runs in which neither works in the other's time.
 //
-// It needs etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
+// It needs Linux or macOS, etcd (or -etcd) and redis-server in PATH, listens on loopback, and keeps its
 // data in a temporary folder. With -uhaha (the program of its examples/kvdb) and -rqlite
 // (rqlited) it measures these as well. It is a module of its own so that the product
 // does not depend on etcd's client.

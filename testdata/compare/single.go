@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -23,19 +24,19 @@ type load struct {
 	args     []string
 	clients  int
 	pipeline int
-	requests int // 0: as many as one asks for, and more in pipelines
-	before   []string
+	requests int      // 0: as many as one asks for, and more in pipelines
+	before   []string // what it is asked first, to write what the load reads; see stock
 }
 
-// smallLoads are the commands, each with few and many clients, one by one and in
-// pipelines. Reads come last: they find what the writes have left.
+// smallLoads are the commands, each with few and many clients, one by one and in pipelines.
 func smallLoads() []load {
+	keys := []string{"-n", "500000", "-r", "100000", "-P", "16", "SET", "key:__rand_int__", value} // all but one in 150
 	commands := []load{
 		{name: "SET", args: []string{"SET", "key:__rand_int__", value}},
 		{name: "HSET", args: []string{"HSET", "hash:__rand_int__", "field", value}},
 		{name: "XADD to one stream", args: []string{"XADD", "stream", "*", "field", value}},
 		{name: "XADD", args: []string{"XADD", "stream:__rand_int__", "*", "field", value}},
-		{name: "GET", args: []string{"GET", "key:__rand_int__"}},
+		{name: "GET", before: keys, args: []string{"GET", "key:__rand_int__"}},
 	}
 	var all []load
 	for _, l := range commands {
@@ -65,36 +66,39 @@ func largeLoads() []load {
 }
 
 // elementLoads are reads of some elements, and removals of one, with 50 clients, one by one.
-// What is there is written before. At the end one client walks over keys, and a list.
+// At the end one client walks over keys, and a list.
 func elementLoads() []load {
 	fill := func(n int, args ...string) []string {
 		return append([]string{"-n", strconv.Itoa(n), "-r", strconv.Itoa(n), "-P", "16"}, args...)
 	}
 	const many = 400_000
+	list := fill(100_000, "RPUSH", "list", "element")
+	scores := fill(many, "ZADD", "scores", "__rand_int__", "member:__rand_int__")
+	keys := fill(many, "SET", "key:__rand_int__", value)
 	loads := []load{
-		{name: "LRANGE of 100", before: fill(100_000, "RPUSH", "list", "element"), args: []string{"LRANGE", "list", "0", "99"}},
-		{name: "LRANGE of 600", args: []string{"LRANGE", "list", "0", "599"}},
+		{name: "LRANGE of 100", before: list, args: []string{"LRANGE", "list", "0", "99"}},
+		{name: "LRANGE of 600", before: list, args: []string{"LRANGE", "list", "0", "599"}},
 		{name: "HGETALL of 12", before: fill(12, "HSET", "hash", "field:__rand_int__", value[:20]), args: []string{"HGETALL", "hash"}},
 		{name: "SMEMBERS of some 65", before: fill(100, "SADD", "members", "member:__rand_int__"), args: []string{"SMEMBERS", "members"}},
-		{name: "ZRANGE of 20", before: fill(many, "ZADD", "scores", "__rand_int__", "member:__rand_int__"), args: []string{"ZRANGE", "scores", "0", "19"}},
-		{name: "ZRANGE of 20 in the middle", args: []string{"ZRANGE", "scores", "100000", "100019"}},
-		{name: "ZRANGEBYSCORE of 20", args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "0", "20"}},
-		{name: "ZRANGEBYSCORE of 20 behind 2000", args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "2000", "20"}},
+		{name: "ZRANGE of 20", before: scores, args: []string{"ZRANGE", "scores", "0", "19"}},
+		{name: "ZRANGE of 20 in the middle", before: scores, args: []string{"ZRANGE", "scores", "100000", "100019"}},
+		{name: "ZRANGEBYSCORE of 20", before: scores, args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "0", "20"}},
+		{name: "ZRANGEBYSCORE of 20 behind 2000", before: scores, args: []string{"ZRANGEBYSCORE", "scores", "5000", "+inf", "LIMIT", "2000", "20"}},
 		{name: "ZLEXCOUNT", before: fill(100_000, "ZADD", "names", "0", "name:__rand_int__"), args: []string{"ZLEXCOUNT", "names", "-", "[name:__rand_int__"}},
-		{name: "ZRANK", args: []string{"ZRANK", "scores", "member:__rand_int__"}},
+		{name: "ZRANK", before: scores, args: []string{"ZRANK", "scores", "member:__rand_int__"}},
 		{name: "XREVRANGE of 10", before: fill(30_000, "XADD", "stream", "*", "field", "value"), args: []string{"XREVRANGE", "stream", "+", "-", "COUNT", "10"}},
 		{name: "SPOP", before: fill(many, "SADD", "set", "member:__rand_int__"), args: []string{"SPOP", "set"}},
-		{name: "ZPOPMIN", args: []string{"ZPOPMIN", "scores"}},
+		{name: "ZPOPMIN", before: scores, args: []string{"ZPOPMIN", "scores"}},
 	}
 	for i := range loads {
 		loads[i].clients, loads[i].pipeline = 50, 1
 	}
 	walks := []load{
-		{name: "SCAN of 1000 keys", before: fill(many, "SET", "key:__rand_int__", value), args: []string{"SCAN", "0", "COUNT", "1000"}},
-		{name: "SCAN of 1000 keys with MATCH", args: []string{"SCAN", "0", "COUNT", "1000", "MATCH", "*99"}},
-		{name: "SCAN of 1000 keys with TYPE", args: []string{"SCAN", "0", "COUNT", "1000", "TYPE", "hash"}},
-		{name: "KEYS with a prefix", args: []string{"KEYS", "key:0000000001*"}},
-		{name: "LPOS among 100 000", args: []string{"LPOS", "list", "absent"}},
+		{name: "SCAN of 1000 keys", before: keys, args: []string{"SCAN", "0", "COUNT", "1000"}},
+		{name: "SCAN of 1000 keys with MATCH", before: keys, args: []string{"SCAN", "0", "COUNT", "1000", "MATCH", "*99"}},
+		{name: "SCAN of 1000 keys with TYPE", before: keys, args: []string{"SCAN", "0", "COUNT", "1000", "TYPE", "hash"}},
+		{name: "KEYS with a prefix", before: keys, args: []string{"KEYS", "key:0000000001*"}},
+		{name: "LPOS among 100 000", before: list, args: []string{"LPOS", "list", "absent"}},
 	}
 	for _, l := range walks {
 		l.clients, l.pipeline, l.requests = 1, 1, 200
@@ -198,12 +202,13 @@ func besideRedis(binary string, inGroup bool, fn func(pair) error) error {
 // compareSingle prints a table of both servers.
 func compareSingle(loads []load, only *regexp.Regexp, rounds, requests int) error {
 	fmt.Printf("| command | clients | pipeline | parlor | p99 | longest | redis | p99 | longest | parlor is | with 95 %% |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
+	written := stock{}
 	for _, l := range loads {
-		if err := l.prepare(); err != nil {
-			return err
-		}
 		if !only.MatchString(l.title()) {
 			continue
+		}
+		if err := written.prepare(l); err != nil {
+			return err
 		}
 		ours, theirs, err := inRounds(rounds, func(port int) (figure, error) { return l.run(port, requests) })
 		if err != nil {
@@ -216,11 +221,16 @@ func compareSingle(loads []load, only *regexp.Regexp, rounds, requests int) erro
 	return nil
 }
 
-// prepare writes what the load reads, to both servers.
-func (l load) prepare() error {
-	if l.before == nil {
+// stock is what has been written to a pair of servers for loads to read.
+type stock map[string]bool
+
+// prepare writes what a load reads to both servers, unless that was done for another one.
+func (s stock) prepare(l load) error {
+	what := strings.Join(l.before, " ")
+	if what == "" || s[what] {
 		return nil
 	}
+	s[what] = true
 	for _, port := range []int{nodePort, redisPort} {
 		if err := exec.Command("redis-benchmark", append([]string{"-p", strconv.Itoa(port)}, l.before...)...).Run(); err != nil {
 			return fmt.Errorf("%s: writing what is read: %w", l.name, err)

@@ -34,8 +34,12 @@ func compareOverTLS(binary string, only *regexp.Regexp, rounds, requests int) er
 		return err
 	}
 	loads := slices.DeleteFunc(smallLoads(), func(l load) bool { return l.name != "SET" && l.name != "GET" })
-	for i := range loads {
-		loads[i].args = append([]string{"--tls", "--insecure"}, loads[i].args...)
+	secure := []string{"--tls", "--insecure"}
+	for i, l := range loads {
+		loads[i].args = slices.Concat(secure, l.args)
+		if l.before != nil {
+			loads[i].before = slices.Concat(secure, l.before)
+		}
 	}
 	const shared = "SET, a record each"
 	if err := compareSingle(loads, only, rounds, requests); err != nil || !only.MatchString(shared) {

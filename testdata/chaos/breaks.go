@@ -11,6 +11,8 @@ var breaks = map[string]patch{
 		"fresh := !h.has(seq)\n", "fresh := true\n"},
 	"read-index": {"a read asks nobody", "node/readindex.go",
 		"if term == 0 {\n\t\treturn 0, false\n\t}\n\tindex = max(", "if true {\n\t\treturn 0, true\n\t}\n\tindex = max("},
+	"applied": {"a read waits only for what the leader has carried out, and not for all that is committed", "node/readindex.go",
+		"index := max(n.raft.CommitIndex(), ", "index := max(n.Applied(), "},
 	"vain": {"a write that seems to be in vain is tried out on whatever the node has", "resp/loop.go",
 		"if !s.server.store.Current() {\n\t\t\treturn s.startWhenCurrent()", "if false {\n\t\t\treturn s.startWhenCurrent()"},
 	"verify-leader": {"a leader believes that it still leads", "node/readindex.go",

@@ -37,6 +37,8 @@ var shortLog = []patch{
 		"if l.SegmentBytes == 0 {", "if l.SegmentBytes = 1 << 20; false {"},
 	{"states are compared from beginning to end, again and again", "node/config.go",
 		"orDefault(&t.Scrub, ", "orDefault(&t.Scrub, 2*time.Second); orDefault(&t.Scrub, "},
+	{"who is answered in the middle of an entry can ask again before its end", "raftfsm/apply.go",
+		"f.report(f.call.Index)\n", "f.report(f.call.Index); time.Sleep(2 * time.Millisecond)\n"},
 }
 
 // additions are files that the built program has besides.

@@ -53,6 +53,21 @@ func TestRoughTrimmingAsInRedis(t *testing.T) {
 	}
 }
 
+// Redis 7.0 stops at what is left of entry 57, and keeps 43.
+func TestTrimmingPassesAnEntryThatWasDeletedAboveTheLastID(t *testing.T) {
+	play(t, newOurs(), `
+		XADD s 37 f v => "37-0"
+		XADD s 57 f v => "57-0"
+		XDEL s 57 => 1
+		XTRIM s MINID 42 => 1
+		XSETID s 29 => +OK
+		XADD s 43 f v => "43-0"
+		XADD s 58 f v => "58-0"
+		XTRIM s MINID 57 => 1
+		XLEN s => 1
+	`)
+}
+
 func TestStreamsAreTrimmedRoughly(t *testing.T) {
 	o := newOurs()
 	for i := range 1000 {

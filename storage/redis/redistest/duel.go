@@ -65,6 +65,10 @@ func (d *Duel) Run(args []string) {
 		d.compare(args, d.Ours.Unwaiting(args...), d.Theirs.Unwaiting(args...))
 	case "XADD":
 		d.add(args)
+	case "XSETID":
+		if !d.goesBelowDeleted(args) { // 7.0 would trim no further than to what is left of that entry
+			d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
+		}
 	default:
 		d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
 	}
@@ -234,6 +238,35 @@ func (d *Duel) add(args []string) {
 		}
 	}
 	d.compare(args, mine, d.Theirs.Do(theirs...))
+}
+
+// goesBelowDeleted says whether an XSETID names an id, as the last or the highest deleted one,
+// that is below the highest one deleted from its stream.
+func (d *Duel) goesBelowDeleted(args []string) bool {
+	if len(args) < 3 {
+		return false
+	}
+	info := d.Theirs.Do("XINFO", "STREAM", args[1]).Elems
+	at := slices.IndexFunc(info, func(r command.Reply) bool { return string(r.Str) == "max-deleted-entry-id" })
+	if at < 0 {
+		return false
+	}
+	deleted := idParts(string(info[at+1].Str))
+	for i := 2; i < len(args); i++ {
+		isID := i == 2 || strings.EqualFold(args[i-1], "MAXDELETEDID")
+		if isID && slices.Compare(idParts(args[i]), deleted) < 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// idParts gives milliseconds and sequence number of an entry's id; 0 for a part that is no number.
+func idParts(id string) []uint64 {
+	ms, seq, _ := strings.Cut(id, "-")
+	first, _ := strconv.ParseUint(ms, 10, 64)
+	second, _ := strconv.ParseUint(seq, 10, 64)
+	return []uint64{first, second}
 }
 
 // Settle compares everything there is.

@@ -251,22 +251,22 @@ func (d *Duel) goesBelowDeleted(args []string) bool {
 	if at < 0 {
 		return false
 	}
-	deleted := idParts(string(info[at+1].Str))
+	deleted, _ := idParts(string(info[at+1].Str))
 	for i := 2; i < len(args); i++ {
-		isID := i == 2 || strings.EqualFold(args[i-1], "MAXDELETEDID")
-		if isID && slices.Compare(idParts(args[i]), deleted) < 0 {
+		named := i == 2 || strings.EqualFold(args[i-1], "MAXDELETEDID")
+		if id, ok := idParts(args[i]); named && ok && slices.Compare(id, deleted) < 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// idParts gives milliseconds and sequence number of an entry's id; 0 for a part that is no number.
-func idParts(id string) []uint64 {
-	ms, seq, _ := strings.Cut(id, "-")
-	first, _ := strconv.ParseUint(ms, 10, 64)
-	second, _ := strconv.ParseUint(seq, 10, 64)
-	return []uint64{first, second}
+// idParts gives milliseconds and sequence number of an entry's id, if it is one.
+func idParts(id string) (parts []uint64, ok bool) {
+	ms, seq, dashed := strings.Cut(id, "-")
+	first, badFirst := strconv.ParseUint(ms, 10, 64)
+	second, badSecond := strconv.ParseUint(seq, 10, 64)
+	return []uint64{first, second}, badFirst == nil && (badSecond == nil || !dashed)
 }
 
 // Settle compares everything there is.

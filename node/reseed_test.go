@@ -174,7 +174,8 @@ func TestLongReadsBeginWhileOthersWrite(t *testing.T) {
 	}
 	// The reader takes a processor from all other stories, and a disk may be slow or the writers have failed.
 	before, enough := m.Applied(), time.Now().Add(3*time.Second)
-	for reads := 0; reads < 2000 || m.Applied() < before+2000 && time.Now().Before(enough); reads++ {
+	rounds := long.Rounds[uint64](2000)
+	for reads := uint64(0); reads < rounds || m.Applied() < before+rounds && time.Now().Before(enough); reads++ {
 		if err := m.Walk(func(*keyspace.Tx) error { return nil }); err != nil {
 			t.Errorf("read %d: %v", reads, err)
 			break

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // partsOf sends a command many times in one pipeline, and says in what parts they have come to the store.
@@ -27,6 +29,7 @@ func partsOf(t *testing.T, store *fakeStore, c *testClient, times int, args ...s
 }
 
 func TestAPipelineOfWritesGoesInPartsByWhatTheyAnswer(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const times, size = 60, 200_000 // all of a pipeline fits the least read buffer
 	store := newFakeStore()

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // TestClientLibraries plays the scripts of testdata/clients through programs
@@ -46,7 +48,10 @@ func TestClientLibraries(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}
-	cli := func(t *testing.T) string { return installed(t, "redis-cli") }
+	cli := func(t *testing.T) string {
+		long.Test(t)
+		return installed(t, "redis-cli")
+	}
 	players := []libraryPlayer{
 		{"go-redis-2", func(t *testing.T, steps []libStep) []outcome { return playGoRedis(t, 2, steps) }},
 		{"go-redis-3", func(t *testing.T, steps []libStep) []outcome { return playGoRedis(t, 3, steps) }},

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 func TestTheMapIsLargerThanTheDiskIfThatMayBe(t *testing.T) {
@@ -33,6 +35,7 @@ func TestTheMapIsLargerThanTheDiskIfThatMayBe(t *testing.T) {
 
 // The operator is told once while there is time, and the start that he is told to make helps.
 func TestATableWarnsBeforeItOutgrowsItsMap(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	var log strings.Builder
 	warnings := func() int { return strings.Count(log.String(), "will soon have filled its address space") }

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // busy is a table on which everything is done at the same time, with what it held at
@@ -250,7 +252,7 @@ func TestEverythingAtTheSameTime(t *testing.T) {
 			written <- struct{}{}
 		}
 	})
-	for range 50 {
+	for range long.Rounds(50) {
 		c, err := b.db.Freeze()
 		if err != nil {
 			t.Fatal(err)

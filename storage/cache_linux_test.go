@@ -13,6 +13,8 @@ import (
 
 	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // strictPager is a page cache that has nothing but what was asked for and awaited since it
@@ -287,8 +289,8 @@ func TestNobodyTouchesAPageThatIsOnTheDiskOnly(t *testing.T) {
 		}
 	}
 	b.Commit(State{Index: 2, Term: 1})
-	gaveUp := 0
-	for i := range 1200 {
+	reads, gaveUp := long.Rounds(1200), 0
+	for i := range reads {
 		if i%12 == 0 {
 			c.forget()
 		}
@@ -324,7 +326,7 @@ func TestNobodyTouchesAPageThatIsOnTheDiskOnly(t *testing.T) {
 			}
 		})
 	}
-	if gaveUp < 300 {
+	if gaveUp < reads/4 {
 		t.Errorf("only %d readers have met the disk", gaveUp)
 	}
 }

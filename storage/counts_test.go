@@ -255,6 +255,7 @@ func TestCountsOfALongRange(t *testing.T) {
 // A queue whose rows go at one end and come at the other does not become ever more
 // pieces, and more ranges than there is room for are forgotten.
 func TestCountsAreBounded(t *testing.T) {
+	long.Test(t)
 	db := tempDB(t, Options{})
 	index := uint64(0)
 	batch := func(fn func(b *Batch)) {

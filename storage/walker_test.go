@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Rows have sums; what leads to them has none. Whatever bit of that turns over, nobody is told that a row is not
@@ -199,19 +201,19 @@ func afterWriting(db *DB, change func(*Batch)) []string {
 // of all shapes are grown and cut down: each must pass, and read as it was written.
 func TestWhatBoltWritesIsSound(t *testing.T) {
 	t.Parallel()
-	rounds := 30
+	rounds := long.Rounds(30)
 	if thorough() {
 		rounds = 1500
 	}
-	for _, long := range []int{0, 300, MaxKey - 10} {
-		rng := rand.New(rand.NewPCG(1, uint64(long)))
+	for _, longest := range []int{0, 300, MaxKey - 10} {
+		rng := rand.New(rand.NewPCG(1, uint64(longest)))
 		db := openDB(t, memDir(t), Options{light: true, CompactBytes: -1, Logger: slog.New(slog.DiscardHandler)})
 		db.hasty.Add(1)
 		there := map[string]bool{}
 		for round := range rounds {
 			b, from, each, removes := db.Begin(), rng.IntN(1000), 1+rng.IntN(3), rng.IntN(2) == 0
 			for i := max(from-300, 0); i < from+rng.IntN(600); i += each {
-				key := fmt.Sprintf("key%04d%s", i, strings.Repeat("-", i*i%(long+1)))
+				key := fmt.Sprintf("key%04d%s", i, strings.Repeat("-", i*i%(longest+1)))
 				if delete(there, key); removes {
 					b.Delete([]byte(key))
 				} else {
@@ -222,7 +224,7 @@ func TestWhatBoltWritesIsSound(t *testing.T) {
 			b.Commit(State{Index: uint64(round + 1), Term: 1})
 			checkpoint(t, db)
 			if want := slices.Sorted(maps.Keys(there)); !slices.Equal(ascending(db), want) || !slices.Equal(descending(db), want) {
-				t.Fatalf("keys of up to %d bytes, round %d: other rows are read than were written", long, round)
+				t.Fatalf("keys of up to %d bytes, round %d: other rows are read than were written", longest, round)
 			}
 		}
 		if err := errors.Join(CheckPages(db.Path()), db.Close()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/web/webtest"
 )
 
@@ -33,6 +34,7 @@ func (m *member) admin(command string) {
 // webhook tells the company's mail system. An agent comes and sees to them, which
 // a colleague sees, until the visitor has his data removed.
 func TestMessagesLeftInTheWidget(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a browser")

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/web/webtest"
 )
 
@@ -11,6 +12,7 @@ import (
 // chooses a password of her own, and shuts her out again. Each sees what the other
 // does, and what is wrong is said beside the field.
 func TestAnAdminRunsTheTeam(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a browser")

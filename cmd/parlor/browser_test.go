@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/parlorchat/parlor/testdata/long"
 	"github.com/parlorchat/parlor/web/webtest"
 )
 
 // TestFirstChatInABrowser is the demo as people use it: the shop on one node,
 // the console on another, the visitor's node killed and a backup restored while they talk.
 func TestFirstChatInABrowser(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts real nodes and a browser")

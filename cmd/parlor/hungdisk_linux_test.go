@@ -40,6 +40,7 @@ func startOnDiskThatHangs(t *testing.T, nodes int) (g *localGroup, freeze, thaw 
 
 // The node's process cannot end before the disk answers. Its clients must not wait for that.
 func TestClientsLeaveANodeWhoseDiskHangs(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g, freeze, _ := startOnDiskThatHangs(t, 3)
 	m := g.members[0]

@@ -9,11 +9,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // One command may name a long string again and again: there need not be memory for all of
 // them at once.
 func TestBitopTakesOneStringAfterTheOther(t *testing.T) {
+	long.Test(t)
 	o := newOurs()
 	o.do("SETBIT", "k", "64000000", "1") // 8 MB
 	o.do("SETBIT", "short", "3", "1")

@@ -26,6 +26,7 @@ func sortedUnless(order bool, r command.Reply, size int) command.Reply {
 
 // Values of all shapes go to a real server and come back.
 func TestPayloadsGoToRedisAndBack(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	redistest.Each(t, payloadsGoAndComeBack)
 }

@@ -53,6 +53,7 @@ func expanded(line string, n, step int) []string {
 }
 
 func TestCommandsWaitForTheDiskOnceForManyRows(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const some, apart, inALeaf = 320, 20, 4
 	const all = some * apart

@@ -186,6 +186,7 @@ func TestNumbersAtTheEdge(t *testing.T) {
 // What stands for more than there is, is bounded: a write of the log that no node
 // has the memory for would end them all, again and again.
 func TestWhatIsAskedForAgainAndAgainIsBounded(t *testing.T) {
+	long.Test(t)
 	o := newOurs()
 	long := strings.Repeat("v", 16<<20)
 	o.do("SET", "va", long)
@@ -248,6 +249,7 @@ func TestAConsumerGroupHandsOutWork(t *testing.T) {
 
 // A consumer who does not say how many entries he wants gets them some at a time.
 func TestAConsumerIsNotGivenEverythingAtOnce(t *testing.T) {
+	long.Test(t)
 	o := newOurs()
 	o.do("XGROUP", "CREATE", "jobs", "crew", "0", "MKSTREAM")
 	long := strings.Repeat("v", 16<<20-100)

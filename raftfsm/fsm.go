@@ -175,8 +175,7 @@ func (f *FSM) Skipped() uint64 { return f.skipped.Load() }
 // had come.
 func (f *FSM) Expired() int64 { return f.expired.Load() }
 
-// Timed counts the keys and fields that were given a time to expire since the start, as
-// keyspace.Tx.Timed does.
+// Timed counts what was given a time to expire since the start, as keyspace.Tx.Timed does.
 func (f *FSM) Timed() int64 { return f.timed.Load() }
 
 // Written counts the bytes of the rows that were set or deleted since the start, and of the replies to

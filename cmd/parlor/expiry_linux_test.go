@@ -21,17 +21,21 @@ func TestExpiryFigures(t *testing.T) {
 		t.Skip("writes gigabytes and takes minutes: make expiry")
 	}
 	t.Setenv("GOMEMLIMIT", "768MiB") // what a node sets for itself where it has 1 GB
-	for _, c := range []struct{ keys, bytes, pipeline int }{{400_000, 2000, 500}, {1000, 3_000_000, 1}} {
-		t.Run(fmt.Sprintf("%d values of %d bytes", c.keys, c.bytes), func(t *testing.T) {
+	for _, c := range []struct{ keys, bytes, pipeline, small int }{{400_000, 2000, 500, 0}, {1000, 3_000_000, 1, 0}, {1000, 3_000_000, 1, 20_000}} {
+		t.Run(fmt.Sprintf("%d values of %d bytes behind %d small ones", c.keys, c.bytes, c.small), func(t *testing.T) {
 			g := startGroup(t, 1, nil)
 			m, due, value := g.members[0], time.Now().Add(time.Duration(seconds)*time.Second), strings.Repeat("v", c.bytes)
 			filler := dialRaw(t, m.resp)
 			defer filler.close()
-			for i := 1; i <= c.keys; i++ {
-				if filler.send("SET", fmt.Sprintf("k%09d", i), value, "PXAT", fmt.Sprint(due.UnixMilli()+rand.Int64N(300))); i%c.pipeline == 0 {
-					filler.flush(t, c.pipeline)
+			fill := func(prefix string, keys int, value string, pipeline int, due time.Time) {
+				for i := 1; i <= keys; i++ {
+					if filler.send("SET", fmt.Sprintf("%s%09d", prefix, i), value, "PXAT", fmt.Sprint(due.UnixMilli()+rand.Int64N(150))); i%pipeline == 0 {
+						filler.flush(t, pipeline)
+					}
 				}
 			}
+			fill("a", c.small, "v", 500, due)
+			fill("k", c.keys, value, c.pipeline, due.Add(150*time.Millisecond))
 			g.stop(time.Minute)
 			m.forgetTable(t)
 			if err := g.startMember(m); err != nil {
@@ -41,7 +45,7 @@ func TestExpiryFigures(t *testing.T) {
 				t.Fatal("filling has taken too long: give it more SECONDS")
 			}
 			time.Sleep(time.Until(due)) // the time itself is what the keys wait for
-			awaitExpiry(t, m, c.keys)
+			awaitExpiry(t, m, c.small+c.keys)
 		})
 	}
 }

@@ -165,6 +165,9 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 	if !had {
 		o.count++
 	}
+	if at != 0 && o.timed != 0 {
+		t.timed += int64(heft(len(value)))
+	}
 	return !had || past, nil
 }
 
@@ -266,7 +269,8 @@ func (t *Tx) hdel(o *object, field []byte) bool {
 			return false // it is left to the sweep
 		}
 		t.setTime(o, field, 0)
-		return t.dropElement(o, rowHash, field)
+		_, had := t.dropElement(o, rowHash, field)
+		return had
 	}
 	if o.timed != 0 {
 		all := t.fields(o)
@@ -285,14 +289,15 @@ func (t *Tx) hdel(o *object, field []byte) bool {
 	return true
 }
 
-func (t *Tx) dropElement(o *object, first byte, element []byte) bool {
+// dropElement deletes the row of a field or member, and says how many bytes its value had.
+func (t *Tx) dropElement(o *object, first byte, element []byte) (length int, had bool) {
 	t.buf = elementRow(t.buf[:0], first, o.id, element)
 	old, had := t.getRow(t.buf)
 	if had {
 		t.dropRow(o, t.buf, old)
 		o.count--
 	}
-	return had
+	return len(old), had
 }
 
 // unspill takes a hash or set that has become small back into the meta row.

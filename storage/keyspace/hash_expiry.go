@@ -251,38 +251,48 @@ func (t *Tx) dueCount(o *object) (n int64) {
 	return n
 }
 
-// sweepFields takes away up to limit fields whose time has come. It says how
-// much there was to do, at least 1.
+// sweepFields is Sweep for the fields of a hash. It does at least 1.
 func (t *Tx) sweepFields(o *object, limit int) (done int) {
 	if !o.apart {
 		before := o.count
 		t.layAnew(o, t.fields(o))
 		done = int(before - o.count)
 	} else {
-		var gone [][]byte
-		next := t.dueFields(o, func(field []byte) bool {
-			if len(gone) == limit {
-				return false
-			}
-			gone = append(gone, bytes.Clone(field))
-			return true
-		})
-		for i, f := range gone {
-			t.loadElements(i, o, Each(gone))
-			t.setTime(o, f, 0)
-			t.dropElement(o, rowHash, f)
-		}
-		if o.timed != 0 {
-			o.firstDue = next
-		}
-		done = len(gone)
-		t.recordExpiredFields(o, int64(done))
+		done = t.sweepRows(o, limit)
 		t.unspill(o, rowHash)
 	}
 	told := len(t.changes)
 	t.save(o)
 	t.changes = t.changes[:told] // nothing else has happened to it
 	return max(done, 1)
+}
+
+// sweepRows is sweepFields for a large hash, which it does not save.
+func (t *Tx) sweepRows(o *object, limit int) (done int) {
+	var due [][]byte
+	next := t.dueFields(o, func(field []byte) bool {
+		if len(due) == limit {
+			return false
+		}
+		due = append(due, bytes.Clone(field))
+		return true
+	})
+	before := o.count
+	for i, f := range due {
+		if done >= limit {
+			next = t.timeOf(o, f)
+			break
+		}
+		t.loadElements(i, o, Each(due))
+		t.setTime(o, f, 0)
+		length, _ := t.dropElement(o, rowHash, f)
+		done += 1 + heft(length)
+	}
+	if o.timed != 0 {
+		o.firstDue = next
+	}
+	t.recordExpiredFields(o, before-o.count)
+	return done
 }
 
 // randomField gives a field of a hash some of whose fields may be due.
@@ -334,7 +344,7 @@ func (t *Tx) HExpire(key []byte, fields [][]byte, choose func(at int64) (int64, 
 	changed := false
 	for i, f := range fields {
 		t.loadElements(i, o, Each(fields))
-		at, ok := t.fieldTime(o, f)
+		at, length, ok := t.fieldTime(o, f)
 		if !ok {
 			continue
 		}
@@ -348,6 +358,9 @@ func (t *Tx) HExpire(key []byte, fields [][]byte, choose func(at int64) (int64, 
 			t.hdel(o, f)
 		default:
 			out[i] = HSet
+			if at == 0 && to != 0 {
+				t.timed += int64(heft(length))
+			}
 			if err := t.setFieldTime(o, f, to); err != nil {
 				return nil, err
 			}
@@ -367,24 +380,26 @@ func (t *Tx) HExpireAt(key, field []byte) (at int64, ok bool, err error) {
 	if o == nil {
 		return 0, false, err
 	}
-	at, ok = t.fieldTime(o, field)
+	at, _, ok = t.fieldTime(o, field)
 	return at, ok, nil
 }
 
-func (t *Tx) fieldTime(o *object, field []byte) (at int64, ok bool) {
+// fieldTime also says how many bytes the value has.
+func (t *Tx) fieldTime(o *object, field []byte) (at int64, length int, ok bool) {
 	if !o.apart {
 		all := t.fields(o)
 		if i := index(all, field); i >= 0 {
-			return all[i].at, true
+			return all[i].at, len(all[i].value), true
 		}
-		return 0, false
+		return 0, 0, false
 	}
 	t.buf = elementRow(t.buf[:0], rowHash, o.id, field)
-	if _, ok = t.getRow(t.buf); !ok {
-		return 0, false
+	value, ok := t.getRow(t.buf)
+	if !ok {
+		return 0, 0, false
 	}
 	at = t.timeOf(o, field)
-	return at, !t.past(at)
+	return at, len(value), !t.past(at)
 }
 
 // setFieldTime sets the time at which a field that is there expires.

@@ -106,6 +106,9 @@ func (t *Tx) copyRows(from, to *object) {
 		t.look(prefix, storage.EndOf(prefix), func(k, v []byte) bool {
 			t.buf = append(appendID(t.buf[:0], first, to.id), k[len(prefix):]...)
 			m.add(t.buf, v)
+			if from.timed != 0 {
+				t.timed += int64(heft(len(v)))
+			}
 			return true
 		})
 		m.lay()

@@ -290,6 +290,9 @@ func (t *Tx) store(o *object) {
 		t.setRow(scanRow(o.row, o.head), o.owned(), o.stored != nil)
 	}
 	t.indexTimes(o, &r)
+	if o.expire != 0 {
+		t.timed += int64(heft(len(value)))
+	}
 	h := storage.RowHash(o.row, value)
 	*t.hash, r.Hash = t.hash.Add(h), r.Hash.Add(h)
 	t.setRow(key, value, o.stored != nil)

@@ -149,7 +149,8 @@ func (t *Tx) keepMembers(o *object, gone [][]byte) (removed int64, err error) {
 
 func (t *Tx) srem(o *object, member []byte) bool {
 	if o.apart {
-		return t.dropElement(o, rowSet, member)
+		_, had := t.dropElement(o, rowSet, member)
+		return had
 	}
 	start, end, had := findMember(o.body, member)
 	if !had {

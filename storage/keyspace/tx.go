@@ -342,8 +342,9 @@ func (t *Tx) Tally() Tally {
 // Lapsed is how many keys a writer has removed because their time had come.
 func (t *Tx) Lapsed() int64 { return t.lapsed }
 
-// Timed is to how many keys, and fields of large hashes, a writer has given a time that had
-// none, also if that was undone: so much more may be for Sweep to do. Sweep itself gives none.
+// Timed is how much more may be for Sweep to do after a writer, as that counts: the keys, and fields of large hashes,
+// that he has given a time and that had none, and the bytes that he has written under one, also if that was undone.
+// Sweep itself adds nothing.
 func (t *Tx) Timed() int64 { return t.timed }
 
 // read gives the object at a key for reading, nil if there is none.

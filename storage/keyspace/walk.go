@@ -53,8 +53,15 @@ func (t *Tx) due(first byte, slot int, fn func(key, value []byte) bool) {
 	t.ascendRows(prefix, end, func(k, v []byte) bool { return fn(k[len(prefix)+8:], v) })
 }
 
-// Sweep removes up to limit keys and fields whose time has come, in all
-// databases. It says how much there was to do.
+// sweptBytes is how many bytes of a value take as long to remove as a key does: the hash of the
+// state needs all of them. It is part of what an entry means.
+const sweptBytes = 8 << 10
+
+// heft is for how many further keys a value of so many bytes counts in a Sweep.
+func heft(bytes int) int { return bytes / sweptBytes }
+
+// Sweep removes keys and fields whose time has come, in all databases, until it has done limit, and says how much
+// it has. Each counts for one, and one more for each 8 KB of its value: the last may take it beyond the limit.
 func (t *Tx) Sweep(limit int) (done int) {
 	t.mustWrite()
 	for _, first := range []byte{rowExpiry, rowWake} {
@@ -63,16 +70,14 @@ func (t *Tx) Sweep(limit int) (done int) {
 				continue
 			}
 			due := t.dueKeys(first, slot, limit-done)
-			for i, key := range due {
+			for i := 0; i < len(due) && done < limit; i++ {
 				t.LoadAhead(i, len(due), func(wanted []Wanted, i int) []Wanted {
 					return append(wanted, Wanted{DB: databaseOf(slot), Key: due[i]})
 				})
-				o := t.loadIn(slot, key)
-				switch {
-				case first == rowExpiry || t.expired(o):
+				if o := t.loadIn(slot, due[i]); first == rowExpiry || t.expired(o) {
+					done += 1 + heft(len(o.stored))
 					t.remove(o)
-					done++
-				case done < limit:
+				} else {
 					done += t.sweepFields(o, limit-done)
 				}
 			}

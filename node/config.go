@@ -50,8 +50,8 @@ type Options struct {
 	// led, nobody could give a sign of life. Nil: nothing.
 	Resume command.Args
 	// Tick is proposed by the leader about once a second while Due says that
-	// something waits for the time to pass. It removes up to limit keys and fields that have
-	// expired, and answers with how much it has done. Nil: never.
+	// something waits for the time to pass. It removes keys and fields that have expired, as
+	// keyspace.Tx.Sweep does with the limit, and answers with how much it has done. Nil: never.
 	Tick func(limit int64) command.Args
 	// TickSweeps is the limit of a whole Tick; 0 stands for 1.
 	TickSweeps int64

@@ -16,8 +16,9 @@ import (
 // write faster than what they write is taken away again, or the table grows without end: so
 // the keys and fields that are given a time pay for further ones.
 //
-// Nobody else writes during a tick. What it takes to remove a key differs a thousandfold: its value is read,
-// which may have megabytes, and come from the disk. So the leader gives each tick a limit by how long the one before took.
+// Nobody else writes during a tick. A value is read when it is removed, so a large one counts for many keys
+// (keyspace.Tx.Sweep). Whether it comes from the disk differs between members and must not count. For that the
+// leader gives each tick a limit by how long the one before took.
 
 const (
 	// freeTicks is how many whole ticks one look at what is due may come to if nobody writes.
@@ -82,8 +83,8 @@ func (n *Node) newTickPace() *tickPace {
 	return p
 }
 
-// paid gives the removals that were paid for since it was called last: half as many again as keys
-// and fields were given a time. What has come together is to get less.
+// paid gives the removals that were paid for since it was called last: half as much again as
+// was given a time. What has come together is to get less.
 func (p *tickPace) paid() int64 {
 	pairs := (p.n.fsm.Timed() - p.counted) / 2
 	p.counted += 2 * pairs

@@ -174,7 +174,7 @@ func TestTicksKeepUpWithWhatStandsBeforeThem(t *testing.T) {
 	}
 }
 
-// As if the keys had megabytes. A slow machine only makes the ticks smaller.
+// As if the keys were on a slow disk. A slow machine only makes the ticks smaller.
 func TestTicksAreSmallWhereKeysTakeLongToRemove(t *testing.T) {
 	t.Parallel()
 	s := newSweeper(t, &sweeper{whole: 300, each: tickTime / 5})

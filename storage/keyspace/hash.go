@@ -166,7 +166,7 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 		o.count++
 	}
 	if at != 0 && o.timed != 0 {
-		t.timed += int64(heft(len(value)))
+		t.timeBytes(len(value))
 	}
 	return !had || past, nil
 }

@@ -359,7 +359,7 @@ func (t *Tx) HExpire(key []byte, fields [][]byte, choose func(at int64) (int64, 
 		default:
 			out[i] = HSet
 			if at == 0 && to != 0 {
-				t.timed += int64(heft(length))
+				t.timeBytes(length)
 			}
 			if err := t.setFieldTime(o, f, to); err != nil {
 				return nil, err

@@ -107,7 +107,7 @@ func (t *Tx) copyRows(from, to *object) {
 			t.buf = append(appendID(t.buf[:0], first, to.id), k[len(prefix):]...)
 			m.add(t.buf, v)
 			if from.timed != 0 {
-				t.timed += int64(heft(len(v)))
+				t.timeBytes(len(v))
 			}
 			return true
 		})

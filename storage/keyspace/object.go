@@ -291,7 +291,7 @@ func (t *Tx) store(o *object) {
 	}
 	t.indexTimes(o, &r)
 	if o.expire != 0 {
-		t.timed += int64(heft(len(value)))
+		t.timeBytes(len(value))
 	}
 	h := storage.RowHash(o.row, value)
 	*t.hash, r.Hash = t.hash.Add(h), r.Hash.Add(h)

@@ -60,6 +60,10 @@ const sweptBytes = 8 << 10
 // heft is for how many further keys a value of so many bytes counts in a Sweep.
 func heft(bytes int) int { return bytes / sweptBytes }
 
+// timeBytes counts for Timed that a value of so many bytes will have to be swept. To count one that
+// never is does little harm; to miss one lets its writer outrun the ticks.
+func (t *Tx) timeBytes(bytes int) { t.timed += int64(heft(bytes)) }
+
 // Sweep removes keys and fields whose time has come, in all databases, until it has done limit, and says how much
 // it has. Each counts for one, and one more for each 8 KB of its value: the last may take it beyond the limit.
 func (t *Tx) Sweep(limit int) (done int) {

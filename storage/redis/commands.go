@@ -104,8 +104,10 @@ var copying = map[string]bool{
 	"ZDIFFSTORE": true, "ZINTERSTORE": true, "ZUNIONSTORE": true, "ZRANGESTORE": true,
 }
 
-// rewritten are the writes that go into the log with other arguments than their clients have sent.
+// rewritten are the commands that are carried out, and go into the log, with other arguments than their clients have sent.
 var rewritten = map[string]func(args [][]byte) [][]byte{
+	"SORT":             rewriteSort,
+	"SORT_RO":          rewriteSort,
 	"ZRANGESTORE":      rewriteRangeStore,
 	"ZREMRANGEBYSCORE": func(args [][]byte) [][]byte { return withClosedBounds(args, 2, 3) },
 }

@@ -29,7 +29,9 @@ type sorting struct {
 	get           [][]byte
 	offset, count int64 // count < 0: all
 	desc, alpha   bool
-	found         int // bytes that BY and GET have found
+	byAt          int  // the place of by among the options
+	anyStarless   bool // the pattern of some BY has no star
+	found         int  // bytes that BY and GET have found
 }
 
 func parseSorting(args [][]byte, readOnly bool) (s sorting, err error) {
@@ -56,7 +58,8 @@ func parseSorting(args [][]byte, readOnly bool) (s sorting, err error) {
 			s.store = args[i]
 		case is(a, "BY") && more >= 1:
 			i++
-			s.by = args[i]
+			s.by, s.byAt = args[i], i
+			s.anyStarless = s.anyStarless || starless(s.by)
 		case is(a, "GET") && more >= 1:
 			i++
 			s.get = append(s.get, args[i])
@@ -65,6 +68,21 @@ func parseSorting(args [][]byte, readOnly bool) (s sorting, err error) {
 		}
 	}
 	return s, nil
+}
+
+// starless says whether a pattern of BY is the same for all elements: they are not sorted then.
+func starless(pattern []byte) bool { return !bytes.ContainsRune(pattern, '*') }
+
+// rewriteSort empties the pattern of the last BY if one before it has no star. Redis does not sort then; in the
+// log the last one alone counts, and what an entry does must stay as it is.
+func rewriteSort(args [][]byte) [][]byte {
+	s, err := parseSorting(args[2:], false)
+	if err != nil || !s.anyStarless || starless(s.by) {
+		return args
+	}
+	args = slices.Clone(args)
+	args[2+s.byAt] = []byte{}
+	return args
 }
 
 // lookUp gives what a pattern of BY or GET stands for: "#" the element itself,
@@ -273,7 +291,7 @@ func sortElements(readOnly bool) handler {
 		if s.store != nil {
 			defer c.Borrow()()
 		}
-		unsorted := s.by != nil && !bytes.ContainsRune(s.by, '*')
+		unsorted := s.by != nil && starless(s.by)
 		if unsorted && s.store != nil && c.Type(args[1]) == keyspace.Set {
 			unsorted, s.by, s.alpha = false, nil, true // stored must be the same on every node
 		}

@@ -324,9 +324,6 @@ func (d *Duel) exchange(args []string) {
 
 // sort compares what SORT answers, as far as its order is defined.
 func (d *Duel) sort(args []string) {
-	if by := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "BY") }); by >= 0 && has(args[by+1:], "BY") {
-		return // in Redis one without a star counts, wherever it stands
-	}
 	set := len(args) > 1 && d.Ours.Do("TYPE", args[1]).Text() == "set"
 	if (has(args, "ALPHA") && has(args, "BY")) || (has(args, "ALPHA") && !has(args, "STORE")) || (has(args, "BY") && set && !has(args, "STORE")) {
 		if has(args, "LIMIT") || has(args, "STORE") {

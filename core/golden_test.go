@@ -80,7 +80,7 @@ func play(t *testing.T, script string) string {
 			printEvents(t, &out, store, seen)
 		case strings.HasPrefix(line, "> "):
 			fmt.Fprintln(&out, line)
-			printReply(&out, "", store.Do(command.New(words(t, line[2:])...)))
+			printReply(&out, "", store.Do(command.New(coretest.Words(t, line[2:])...)))
 			printEvents(t, &out, store, seen)
 		}
 	}
@@ -88,25 +88,6 @@ func play(t *testing.T, script string) string {
 		t.Fatal(err)
 	}
 	return out.String()
-}
-
-// words splits a line as a shell does, with "…" and '…'.
-func words(t *testing.T, line string) []string {
-	var out []string
-	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
-		quote := line[:1]
-		if quote != `"` && quote != `'` {
-			word, rest, _ := strings.Cut(line, " ")
-			out, line = append(out, word), rest
-			continue
-		}
-		word, rest, ok := strings.Cut(line[1:], quote)
-		if !ok {
-			t.Fatalf("no closing %s: %s", quote, line)
-		}
-		out, line = append(out, word), rest
-	}
-	return out
 }
 
 func printReply(out *strings.Builder, indent string, r command.Reply) {

@@ -5,13 +5,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/core/coretest"
@@ -23,100 +19,21 @@ import (
 // being served does so for every site. So whatever is sent, in whatever order, is answered and leaves a
 // state that can be read and goes on.
 
-// hostile is a client who knows the grammar of all commands, uses the same few names for
-// sites, people and chats, and now and then sends what is at the edge of being allowed.
+// hostile is a client who sends whatever a coretest.Maker makes up.
 type hostile struct {
 	*coretest.Store
-	*rand.Rand
+	*coretest.Maker
 	t      *testing.T
-	values map[string][]string // by the names of arguments
-	blames *regexp.Regexp      // errors without a code of their own that are the client's
-	told   io.Writer           // gets a line for each command
-	done   map[string]bool     // commands that have succeeded
-}
-
-func hostileValues(t *testing.T) map[string][]string {
-	hash, err := core.HashPassword("long enough")
-	if err != nil {
-		t.Fatal(err)
-	}
-	parts := strings.Split(hash, "$") // the same in each run: without salt and key
-	for i := len(parts) - 2; i < len(parts); i++ {
-		parts[i] = strings.Repeat("A", len(parts[i]))
-	}
-	shas := []string{strings.Repeat("a", 64), strings.Repeat("b", 64)}
-	documents := []string{
-		`{}`, `{"message":"hi"}`, `{"name":"n","when":{}}`, `{"when":{},"to":{"agent":"a"}}`, `{"when":{},"to":{"department":"b"}}`,
-		`{"chats_days":1,"visitors_days":1,"events_days":1}`, `["a","b"]`,
-		`{"url":"https://hook.example/","secret":"whsec_` + strings.Repeat("A", 32) + `","events":["chat.created"],"enabled":true}`,
-		`{"department":"a","agent":"b","priority":4}`, `{"Agent":"a","agent":"b"}`, `{"priority":1e0}`, `{"a":1e999,"a":-0.0}`,
-		`{"a":"\ud800 \u0000 \u2028 <&>"}`, "{\"\u2029\": \"\ufffd\"}\n", `{"a":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `}`,
-	}
-	return map[string][]string{
-		"name": {"a", "b", "c"}, "integer": {"0", "1", "2", "3", "1000"},
-		"sha256": shas, "setup-sha256": shas, "token-key": shas, "argon2id": {strings.Join(parts, "$")},
-		"expires-at": {fmt.Sprint(int64(coretest.Epoch + 1e6)), fmt.Sprint(int64(coretest.Epoch + 1e11))},
-		"kind":       core.ConfigKinds(), "id": {"a", "b", "c", "default"}, "ids": {"a", "a,b", "c,a,c"}, "type": {"text"},
-		"status": {"online", "waiting", "chatting", "ended", "open"}, "cursor": {"0", "1-a", "ended:1-a"},
-		"json": documents, "value": slices.Concat(documents, []string{"a", "b"}), "field": slices.Sorted(maps.Keys(core.VisitorFields())),
-		"edge": {
-			"", " ", "-1", "9223372036854775807", "-9223372036854775808", "9223372036854775", "4294967296", "1e3", "NaN", "null", "a:b", "a,", "*", "[",
-			"\x00", "\xff", "\u2028", "\u0085", "İ", "ſ", "\U0001FAE9", "\uA7CB", "\uA7CE", "offline.a", "ID", "VAR",
-			strings.Repeat("a", 64), strings.Repeat("é", 128), strings.Repeat("<", core.MaxText), strings.Repeat("a", 1<<16),
-		},
-	}
-}
-
-func (h hostile) pick(from []string) string { return from[h.IntN(len(from))] }
-
-// words makes an argument up.
-func (h hostile) words(a command.Arg) (words []string) {
-	if a.Name == "password" || a.Optional && a.Name != "uuid" && h.IntN(3) > 0 { // hashing takes long, and ids that are made up differ
-		return nil
-	}
-	if a.Token != "" {
-		words = append(words, a.Token)
-	}
-	switch {
-	case a.Type == "pure-token":
-	case a.Type == "oneof":
-		words = append(words, h.words(a.Args[h.IntN(len(a.Args))])...)
-	case a.Type == "block":
-		for _, part := range a.Args {
-			words = append(words, h.words(part)...)
-		}
-	case h.IntN(25) == 0:
-		words = append(words, h.pick(h.values["edge"]))
-	case h.values[a.Name] != nil:
-		words = append(words, h.pick(h.values[a.Name]))
-	case a.Type == "integer":
-		words = append(words, h.pick(h.values["integer"]))
-	default:
-		words = append(words, h.pick(h.values["name"]))
-	}
-	if a.Multiple && h.IntN(2) == 0 {
-		words = append(words, h.words(a)...)
-	}
-	return words
+	blames *regexp.Regexp  // errors without a code of their own that are the client's
+	told   io.Writer       // gets a line for each command
+	done   map[string]bool // commands that have succeeded
 }
 
 // play sends n commands while time passes.
 func (h hostile) play(n int) {
-	specs := core.Commands()
 	for range n {
-		spec := specs[h.IntN(len(specs))]
-		if strings.HasSuffix(spec.Name, ".REMOVE") && h.IntN(4) > 0 { // or there would never be much
-			continue
-		}
-		words := []string{spec.Name}
-		for _, a := range spec.Args {
-			words = append(words, h.words(a)...)
-		}
-		h.do(words)
-		h.Advance(time.Duration(h.IntN(200)) * time.Millisecond)
-		if h.IntN(1000) == 0 {
-			h.Advance(time.Duration(h.IntN(40*24)) * time.Hour)
-		}
+		h.do(h.Command())
+		h.Advance(h.Pause())
 	}
 }
 
@@ -145,7 +62,7 @@ func (h hostile) check() {
 	if err := h.State.Verify(); err != nil {
 		h.t.Fatal(err)
 	}
-	for _, id := range h.values["name"] {
+	for _, id := range coretest.Names() {
 		events, err := h.Events(id, 0)
 		if err == nil {
 			_, err = json.Marshal(events)
@@ -178,11 +95,11 @@ func (h hostile) checkChat(id string) {
 func TestAHostileClientBreaksNothing(t *testing.T) {
 	t.Parallel()
 	total, seed := redistest.Game(t, 20_000)
-	h := hostile{t: t, values: hostileValues(t), told: redistest.Transcript(t), done: map[string]bool{}}
+	h := hostile{t: t, Maker: coretest.NewMaker(t), told: redistest.Transcript(t), done: map[string]bool{}}
 	h.blames = regexp.MustCompile("syntax error|number of arguments|is longer than")
 	for ; total > 0; seed++ {
-		h.Store, h.Rand = coretest.New(), rand.New(rand.NewPCG(seed, 2))
-		for _, id := range h.values["name"][:1+seed%2] { // with one site more fits together
+		h.Store, h.R = coretest.New(), rand.New(rand.NewPCG(seed, 2))
+		for _, id := range coretest.Names()[:1+seed%2] { // with one site more fits together
 			h.do([]string{"SITE.CREATE", id})
 		}
 		for range 40 {

@@ -34,6 +34,9 @@ func differential(t *testing.T, real *redistest.Conn) {
 		mine.Do("FLUSHALL")
 		real.Do("FLUSHALL")
 		some := m.Some(play)
+		for _, args := range m.Stock(some) {
+			d.Run(args)
+		}
 		for left := min(total, 1000); left > 0; {
 			n := 1 + m.R.IntN(40)
 			switch m.R.IntN(8) {

@@ -43,6 +43,9 @@ func differential(t *testing.T, server *redistest.Conn) {
 		server.Do("HELLO", strconv.Itoa(d.Proto))
 		server.Do("FLUSHALL")
 		some := m.Some(play)
+		for _, args := range m.Stock(some) {
+			d.Run(args)
+		}
 		for range min(total, 1000) {
 			d.Run(m.Garbled(some))
 			if m.R.IntN(1000) == 0 {

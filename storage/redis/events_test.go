@@ -67,8 +67,12 @@ func differentialOfEvents(t *testing.T, server *redistest.Conn) {
 		server.Do("FLUSHALL")
 		server.Select("0")
 		some := m.Some(play)
+		commands := m.Stock(some)
 		for range min(total, 1000) {
-			args, before := m.Garbled(some), o.state.Hash
+			commands = append(commands, m.Garbled(some))
+		}
+		for _, args := range commands {
+			before := o.state.Hash
 			d.Run(args)
 			var theirs []string
 			for _, r := range listener.Heard() {

@@ -107,6 +107,11 @@ func TestAHostileClientBreaksNothing(t *testing.T) {
 		h := newHostile(t, seed)
 		h.told = told
 		some := h.Some(redistest.Templates)
+		if h.R.IntN(6) == 0 { // each check copies all keys
+			for _, args := range h.Stock(some) {
+				h.do(args...)
+			}
+		}
 		for range 20 {
 			h.play(some, 100)
 			h.check()

@@ -69,6 +69,10 @@ var Templates = []string{
 
 	"DUMP $A $A", "DUMP $K $K", "DUMP $A",
 
+	"COPY stock:hash $H REPLACE", "COPY stock:set $S REPLACE", "COPY stock:more $S REPLACE", "COPY stock:zset $Z REPLACE", "COPY stock:lex $L REPLACE", "COPY stock:list $l REPLACE",
+	"COPY stock:stream $Q REPLACE", "COPY stock:stream $Q REPLACE", "XDEL $Q { 0-1|0-2|1-0|1-1 }", "ZINTERSTORE $Z 2 $Z stock:set|stock:more|stock:zset", "ZDIFFSTORE $Z 2 $Z stock:set|stock:more|stock:zset",
+	"SPOP $S $i", "ZPOPMIN $Z $i", "ZPOPMAX $Z $i", "ZREMRANGEBYRANK $Z $j -1|-3|$i", "ZRANGE $Z $i $i [ REV ]", "LPOP $l $i", "RPOP $l $i", "LRANGE $l $i $i", "LSET $l $i $V", "LREM $l $b $m", "LINSERT $l BEFORE|AFTER $m $V",
+
 	"LPUSH $l { $V }", "RPUSH $l { $s }", "RPUSH $l { $M }", "RPUSH $l { $M } $m $m $m $m", "LPUSH $l { $M } $m $m $m", "LPUSHX $l { $V }", "RPUSHX $l { $M }", "LPOP $l [ $j ]", "RPOP $l [ $j ]", "LLEN $l",
 	"LRANGE $l $J $J", "LRANGE $l 0 -1", "LINDEX $l $J", "LSET $l $J $V", "LINSERT $l BEFORE|AFTER $M $V", "LREM $l $b $M", "LTRIM $l $b $J", "LTRIM $l 0 $R",
 	"LPOS $l $M [ RANK $b ] [ COUNT $j ] [ MAXLEN $R ]", "LMOVE $l $l LEFT|RIGHT LEFT|RIGHT", "RPOPLPUSH $l $l", "LMPOP 2 $l $l LEFT|RIGHT [ COUNT $j ]",

@@ -26,7 +26,7 @@ func (d *Duel) normal(args []string, r command.Reply) command.Reply {
 		}
 		return command.Reply{Kind: r.Kind, Str: []byte(strings.NewReplacer("\r", " ", "\n", " ").Replace(s))}
 	}
-	if name[0] == 'Z' {
+	if strings.HasPrefix(name, "Z") || strings.HasPrefix(name, "BZ") {
 		r = positiveZero(r)
 	}
 	switch name {

@@ -141,10 +141,15 @@ func (m *member) apply(logs ...*raft.Log) {
 // get reads a string.
 func (m *member) get(key string) string {
 	m.t.Helper()
+	return m.read(cmd("GET", key))
+}
+
+// read gives the text that a read answers.
+func (m *member) read(args command.Args) string {
+	m.t.Helper()
 	var out string
 	err := m.db.View(func(r storage.Reader, s storage.State) error {
-		spec := m.table.Find([]byte("GET"))
-		reply, err := spec.Run(readCall(r, s), command.New("GET", key))
+		reply, err := m.table.Find(args[0]).Run(readCall(r, s), args)
 		out = reply.Text()
 		return err
 	})

@@ -19,7 +19,7 @@ hostile() {
 }
 
 compare() {
-  "$1" ./storage/redis ./core ./rules -run 'Everywhere|Angles|Scenarios|OneSpelling|^TestScripts'
+  "$1" ./storage/redis ./core ./rules ./raftfsm -run 'RecordedLogs|Everywhere|Angles|Scenarios|OneSpelling|^TestScripts'
   hostile "$1"
   if ! cmp -s "$out/here" "$out/$1"; then
     echo "the first command that comes to something else here and with $1:"

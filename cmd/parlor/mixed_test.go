@@ -23,7 +23,8 @@ import (
 
 // previousFile names the commit of the program that a group may be upgraded
 // from: of the release before, or while there is none, of the oldest state of
-// the source that data is still kept for.
+// the source that data is still kept for. That one agrees with this program
+// in what mixedLoad sends, not in all commands: see testdata/logs.
 const previousFile = "testdata/previous"
 
 // programs are three programs of three ages.

@@ -16,7 +16,8 @@ import (
 //
 // Whoever adds a command that writes, or changes what one does, adds a level
 // (one for a release), gives the command that Level, and asks Call.Level where
-// an old command does something new.
+// an old command does something new. The logs in testdata/logs hold the
+// program to that.
 
 // Level is one feature level.
 type Level struct {

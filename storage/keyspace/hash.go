@@ -156,8 +156,9 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 	if past {
 		t.recordExpiredFields(o, 1)
 	}
+	hadTime := true // where it is kept: if there is none, nothing is to be swept at all
 	if at != keepTime || past {
-		t.setTime(o, field, max(at, 0))
+		hadTime = t.setTime(o, field, max(at, 0)) != 0
 	}
 	t.buf = elementRow(t.buf[:0], rowHash, o.id, field)
 	old, had := t.getRow(t.buf)
@@ -166,7 +167,7 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 		o.count++
 	}
 	if at != 0 && o.timed != 0 {
-		t.timeBytes(len(value))
+		t.timeAnew(value, old, hadTime)
 	}
 	return !had || past, nil
 }

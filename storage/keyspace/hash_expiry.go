@@ -169,11 +169,10 @@ func (t *Tx) timeOf(o *object, field []byte) int64 {
 	return int64(binary.BigEndian.Uint64(v))
 }
 
-// setTime sets the time at which a field of a large hash expires, 0: never.
-func (t *Tx) setTime(o *object, field []byte, at int64) {
-	was := t.timeOf(o, field)
-	if was == at {
-		return
+// setTime sets the time at which a field of a large hash expires, 0: never, and gives the one before.
+func (t *Tx) setTime(o *object, field []byte, at int64) (was int64) {
+	if was = t.timeOf(o, field); was == at {
+		return was
 	}
 	row := timeOfRow(nil, o.id, field)
 	old := binary.BigEndian.AppendUint64(nil, uint64(was))
@@ -201,6 +200,7 @@ func (t *Tx) setTime(o *object, field []byte, at int64) {
 	case was == o.lastDue && o.firstDue < was:
 		o.lastDue = t.latest(o)
 	}
+	return was
 }
 
 // latest looks for the time at which the last field of a large hash expires.

@@ -291,7 +291,7 @@ func (t *Tx) store(o *object) {
 	}
 	t.indexTimes(o, &r)
 	if o.expire != 0 {
-		t.timeBytes(len(value))
+		t.timeAnew(value, o.stored, o.storedExpire != 0)
 	}
 	h := storage.RowHash(o.row, value)
 	*t.hash, r.Hash = t.hash.Add(h), r.Hash.Add(h)

@@ -24,6 +24,21 @@ func TestLargeValuesCountForManyInASweep(t *testing.T) {
 		"a key that grows": func(tx *keyspace.Tx, name []byte, at int64) error {
 			return errors.Join(tx.SetEx(name, b("v"), at), tx.SetEx(name, large, at))
 		},
+		"a key that is renewed and written anew": func(tx *keyspace.Tx, name []byte, at int64) error {
+			return errors.Join(tx.SetEx(name, large, at-2), tx.SetEx(name, large, at), tx.SetKeepTTL(name, large))
+		},
+		"a key that is written anew with a time": func(tx *keyspace.Tx, name []byte, at int64) error {
+			return errors.Join(tx.Set(name, large), tx.SetEx(name, large, at))
+		},
+		"a field that grows and is written anew": func(tx *keyspace.Tx, name []byte, at int64) error {
+			err := errors.Join(tx.HSetEx(hash, [][]byte{name, large[:20<<10]}, at-1), tx.HSetEx(hash, [][]byte{name, large}, at))
+			_, again := tx.HSetKeepTTL(hash, [][]byte{name, large})
+			return errors.Join(err, again)
+		},
+		"a field that is written anew with a time": func(tx *keyspace.Tx, name []byte, at int64) error {
+			_, err := tx.HSet(hash, name, large)
+			return errors.Join(err, tx.HSetEx(hash, [][]byte{name, large}, at))
+		},
 		"a field": func(tx *keyspace.Tx, name []byte, at int64) error { return tx.HSetEx(hash, [][]byte{name, large}, at) },
 		"a field that is given its time later": func(tx *keyspace.Tx, name []byte, at int64) error {
 			_, err := tx.HSet(hash, name, large)

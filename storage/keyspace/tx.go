@@ -343,7 +343,7 @@ func (t *Tx) Tally() Tally {
 func (t *Tx) Lapsed() int64 { return t.lapsed }
 
 // Timed is how much more may be for Sweep to do after a writer, as that counts: the keys, and fields of large hashes,
-// that he has given a time and that had none, and the bytes that he has written under one, also if that was undone.
+// that he has given a time and that had none, and the bytes that he has added under one, also if that was undone.
 // Sweep itself adds nothing.
 func (t *Tx) Timed() int64 { return t.timed }
 

@@ -64,6 +64,13 @@ func heft(bytes int) int { return bytes / sweptBytes }
 // never is does little harm; to miss one lets its writer outrun the ticks.
 func (t *Tx) timeBytes(bytes int) { t.timed += int64(heft(bytes)) }
 
+// timeAnew is timeBytes for a value in the place of an old one. If that had a time, it was counted, and is not swept.
+func (t *Tx) timeAnew(value, old []byte, hadTime bool) {
+	if t.timeBytes(len(value)); hadTime {
+		t.timed -= int64(heft(min(len(old), len(value))))
+	}
+}
+
 // Sweep removes keys and fields whose time has come, in all databases, until it has done limit, and says how much
 // it has. Each counts for one, and one more for each 8 KB of its value: the last may take it beyond the limit.
 func (t *Tx) Sweep(limit int) (done int) {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,23 +15,25 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
+	"github.com/parlorchat/parlor/storage/redis"
 )
 
 // recordings is where logs are kept with the states that they have led to; its README has the format.
 const recordings = "../testdata/logs"
 
-// Two programs that come to different states by one entry cannot be in one group: so they would be during
-// an upgrade, and whoever is outvoted goes into quarantine. This one comes to what those before it did.
+// During an upgrade two programs are in one group. If an entry leads them to different states, whoever is
+// outvoted goes into quarantine. So this one comes to what those before it did.
 func TestRecordedLogsMeanWhatTheyDid(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(filepath.Join(recordings, "*.zst"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := map[string]bool{} // commands that have changed something
+	seen := map[string]bool{} // commands that have changed something, and levels at which they have
 	for _, file := range files {
 		for _, l := range readRecording(t, file) {
 			t.Run(filepath.Base(file)+"/"+l.name, func(t *testing.T) { l.replay(t, seen) })
@@ -39,12 +42,19 @@ func TestRecordedLogsMeanWhatTheyDid(t *testing.T) {
 	if t.Failed() {
 		t.Fatal("what an entry does changes with a feature level only (storage/command/level.go); command.Spec.Rewrite mends a write without one")
 	}
-	for _, spec := range testTable().All() {
-		if spec.Is(command.Write) && !seen[spec.Name] && !strings.HasPrefix(spec.Name, "T.") {
-			t.Errorf("%s changes nothing in any recorded log: add one, as %s/README.md says", spec.Name, recordings)
+	table := realTable()
+	wanted := []string{levelName(table.Levels().Newest)}
+	for _, spec := range table.All() {
+		if spec.Is(command.Write) && spec.Name != command.LevelCommand().Name {
+			wanted = append(wanted, spec.Name)
 		}
 	}
+	if missed := slices.DeleteFunc(wanted, func(name string) bool { return seen[name] }); len(missed) > 0 {
+		t.Errorf("no log that was carried out has a change by %q: add one, as %s/README.md says", missed, recordings)
+	}
 }
+
+func levelName(level int) string { return fmt.Sprint("a command of level ", level) }
 
 // recordedLog begins at an empty table.
 type recordedLog struct {
@@ -70,7 +80,7 @@ func (l *recordedLog) replay(t *testing.T, seen map[string]bool) {
 			t.Fatalf("entry %d, %.60q, leads to another state than it did (it answers %.80q)", i+1, e.args, result.Replies[0].Text())
 		}
 		if result.Changed {
-			seen[p.table.Find(e.args[0]).Name] = true
+			seen[p.table.Find(e.args[0]).Name], seen[levelName(p.fsm.Level())] = true, true
 		}
 	}
 	if p.digest() != l.rows {
@@ -85,7 +95,11 @@ type player struct {
 	now   int64
 }
 
-func newPlayer(t *testing.T) *player { return &player{member: newMember(t, alice)} }
+func newPlayer(t *testing.T) *player { return &player{member: newMemberWith(t, alice, realTable())} }
+
+func realTable() *command.Table {
+	return command.NewTable(redis.Commands(), core.Commands(), []command.Spec{command.LevelCommand()})
+}
 
 func (p *player) play(e recordedEntry) command.Result {
 	p.index, p.now = p.index+1, p.now+e.after

@@ -35,7 +35,7 @@ func TestRecordLogs(t *testing.T) {
 		t.Fatal("it cannot tell what code is reached: run it by make logs")
 	}
 	var text []byte
-	random, redis := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(name))), 0)), redistest.Start(t)
+	random, server := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(name))), 0)), redistest.Start(t)
 	for _, kind := range []struct {
 		name  string
 		logs  int
@@ -48,7 +48,8 @@ func TestRecordLogs(t *testing.T) {
 		for i := range kind.logs {
 			title := fmt.Sprint(kind.name, "-", i+1)
 			t.Run(title, func(t *testing.T) {
-				r := recorder{player: newPlayer(t), Rand: random, redis: redis, pause: coretest.Epoch}
+				r := recorder{player: newPlayer(t), Rand: random, redis: server, pause: coretest.Epoch}
+				r.send(cmd(command.LevelCommand().Name, fmt.Sprint(r.table.Levels().Newest)))
 				if kind.play(&r, i); kind.whole {
 					r.keep()
 				}

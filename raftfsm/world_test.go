@@ -65,8 +65,10 @@ type member struct {
 	tooMuch  int // requests that TooMuch was told of
 }
 
-func newMember(t testing.TB, id [16]byte) *member {
-	m := &member{t: t, dir: t.TempDir(), id: id, table: testTable(), results: map[string]command.Result{}}
+func newMember(t testing.TB, id [16]byte) *member { return newMemberWith(t, id, testTable()) }
+
+func newMemberWith(t testing.TB, id [16]byte, table *command.Table) *member {
+	m := &member{t: t, dir: t.TempDir(), id: id, table: table, results: map[string]command.Result{}}
 	m.start()
 	t.Cleanup(func() { m.stop() })
 	return m

@@ -112,6 +112,9 @@ func TestOnTheTableOfANode(t *testing.T) {
 			if spec == nil || !spec.ArityOK(len(raw)) {
 				continue
 			}
+			if spec.Rewrite != nil {
+				raw = spec.Rewrite(raw)
+			}
 			call := func() command.Call {
 				return command.Call{Now: memory.state.Now, Index: memory.state.Index, Rand: rand.New(rand.NewPCG(seed, uint64(i)))}
 			}

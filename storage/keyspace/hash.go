@@ -156,7 +156,7 @@ func (t *Tx) hset(o *object, field, value []byte, at int64) (created bool, err e
 	if past {
 		t.recordExpiredFields(o, 1)
 	}
-	hadTime := true // where it is kept: if there is none, nothing is to be swept at all
+	hadTime := true // for keepTime without a look: a field that has none is not swept anyway
 	if at != keepTime || past {
 		hadTime = t.setTime(o, field, max(at, 0)) != 0
 	}

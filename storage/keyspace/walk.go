@@ -66,9 +66,11 @@ func (t *Tx) timeBytes(bytes int) { t.timed += int64(heft(bytes)) }
 
 // timeAnew is timeBytes for a value in the place of an old one. If that had a time, it was counted, and is not swept.
 func (t *Tx) timeAnew(value, old []byte, hadTime bool) {
-	if t.timeBytes(len(value)); hadTime {
-		t.timed -= int64(heft(min(len(old), len(value))))
+	more := heft(len(value))
+	if hadTime {
+		more = max(more-heft(len(old)), 0)
 	}
+	t.timed += int64(more)
 }
 
 // Sweep removes keys and fields whose time has come, in all databases, until it has done limit, and says how much

@@ -48,8 +48,8 @@ types: ## check the types of the widget and the console, which the bundler does 
 golden: ## rewrite the golden files from what the code does now; read the diff
 	go test ./rules ./core ./resp ./storage/redis ./cmd/parlor -update
 
-logs: ## record NAME=… in testdata/logs: random logs with the states they lead to, to which all later programs are held (redis-server)
-	PARLOR_NEW_LOGS=$(or $(NAME),$(error give it a NAME)) go test ./raftfsm -run 'TestRecordLogs$$' -count=1 -timeout 30m -coverpkg ./core,./storage/redis,./storage/keyspace
+logs: ## record NAME=… in testdata/logs: random logs (of one KIND=…) with the states they lead to, to which all later programs are held (redis-server)
+	PARLOR_NEW_LOGS=$(or $(NAME),$(error give it a NAME)) go test ./raftfsm -run 'TestRecordLogs$$/$(KIND)' -count=1 -timeout 30m -coverpkg ./raftfsm,./core,./storage/redis,./storage/keyspace
 
 differential: ## a million random commands against a real redis-server, a million over sockets, a million hostile ones, and a million on a cold table
 	PARLOR_DIFFERENTIAL=1000000 go test ./storage/redis ./resp ./core ./raftfsm -run 'Differential|Hostile' -count=1 -timeout 60m -v

@@ -63,10 +63,15 @@ type recordedLog struct {
 	rows    string // what keyspace.Digest has at the end; it sees the indexes, too
 }
 
-// recordedEntry is one of a single command.
+// recordedEntry is given whole, or by its single command.
 type recordedEntry struct {
 	state uint16 // short for the state hash after it
-	after int64  // ms since the one before; of the first, since 1970
+
+	whole  []byte        // as it stands in the log
+	budget keyspace.Cost // in the place of the group's, which takes seconds to spend
+	work   int64         // that Alice's requests have counted, who does not read
+
+	after int64 // ms since the one before; of the first, since 1970
 	db    uint8
 	args  command.Args
 }
@@ -75,12 +80,17 @@ type recordedEntry struct {
 func (l *recordedLog) replay(t *testing.T, seen map[string]bool) {
 	p := newPlayer(t)
 	for i, e := range l.entries {
-		result := p.play(e)
+		items, work := p.play(e)
 		if p.state() != e.state {
-			t.Fatalf("entry %d, %.60q, leads to another state than it did (it answers %.80q)", i+1, e.args, result.Replies[0].Text())
+			t.Fatalf("entry %d leads to another state than it did:%s", i+1, p.describe(items))
 		}
-		if result.Changed {
-			seen[p.table.Find(e.args[0]).Name], seen[levelName(p.fsm.Level())] = true, true
+		if e.whole != nil && work != e.work {
+			t.Fatalf("entry %d counts %d of work where it counted %d, so other requests fit a budget:%s", i+1, work, e.work, p.describe(items))
+		}
+		for _, it := range items {
+			if commands := it.Request.Commands; len(commands) == 1 && p.resultOf(it).Changed {
+				seen[p.table.Find(commands[0][0]).Name], seen[levelName(p.fsm.Level())] = true, true
+			}
 		}
 	}
 	if p.digest() != l.rows {
@@ -101,13 +111,46 @@ func realTable() *command.Table {
 	return command.NewTable(redis.Commands(), core.Commands(), []command.Spec{command.LevelCommand()})
 }
 
-func (p *player) play(e recordedEntry) command.Result {
+// play carries an entry out. It gives its requests, and the work that those of Alice have counted.
+func (p *player) play(e recordedEntry) (items []Item, work int64) {
 	p.index, p.now = p.index+1, p.now+e.after
-	it := request(alice, 1, p.index, e.args)
-	it.Request.DB = e.db
+	data := e.whole
+	p.fsm.budgetOf = func(*keyspace.Tx) keyspace.Cost { return e.budget }
+	if data == nil {
+		it := request(alice, 1, p.index, e.args)
+		it.Request.DB = e.db
+		data, p.fsm.budgetOf = EncodeEntry(nil, &Entry{LeaderTime: p.now, Seed: p.index, Items: []Item{it}}), command.BudgetOf
+	}
 	clear(p.results)
-	p.apply(&raft.Log{Index: p.index, Term: 1, Data: EncodeEntry(nil, &Entry{LeaderTime: p.now, Seed: p.index, Items: []Item{it}})})
-	return p.results[resultKey(1, p.index)]
+	p.apply(&raft.Log{Index: p.index, Term: 1, Data: data})
+	for _, result := range p.results {
+		work += result.Work
+	}
+	decoded, _ := DecodeEntry(data) // or it would have halted
+	return decoded.Items, work
+}
+
+// resultOf a request of the last entry is empty unless it is Alice's, and has run.
+func (p *player) resultOf(it Item) command.Result {
+	if it.Origin != alice {
+		return command.Result{}
+	}
+	return p.results[resultKey(it.Boot, it.Seq)]
+}
+
+// describe has a line for each request of the last entry.
+func (p *player) describe(items []Item) (text string) {
+	for _, it := range items {
+		result := p.resultOf(it)
+		text += fmt.Sprintf("\n%c %d/%d %.40q:", it.Origin[0], it.Boot, it.Seq, it.Request.Commands)
+		if result.Err != nil {
+			result.Replies = []command.Reply{command.Fail(result.Err)}
+		}
+		for _, reply := range result.Replies {
+			text += fmt.Sprintf(" %.60q", reply.Text())
+		}
+	}
+	return text
 }
 
 // state is short because a difference stays: if it hides from one entry, it shows at the next.
@@ -162,6 +205,10 @@ func readRecording(t *testing.T, file string) (logs []recordedLog) {
 
 func parseRecorded(line string) (e recordedEntry, err error) {
 	numbers, rest, _ := strings.Cut(line, ">")
+	if !strings.Contains(numbers, "+") {
+		_, err = fmt.Sscanf(line, "%x %d of %d/%d> %q", &e.state, &e.work, &e.budget.Work, &e.budget.Memory, &e.whole)
+		return e, err
+	}
 	if _, err := fmt.Sscanf(numbers, "%x +%d %d", &e.state, &e.after, &e.db); err != nil {
 		return e, err
 	}

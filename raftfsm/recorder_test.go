@@ -17,6 +17,7 @@ import (
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/core/coretest"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
 )
 
@@ -42,8 +43,8 @@ func TestRecordLogs(t *testing.T) {
 		whole bool
 		play  func(r *recorder, n int)
 	}{
-		{"borders", 4, true, (*recorder).borders}, {"story", 28, true, (*recorder).story},
-		{"types", 2000, false, (*recorder).types}, {"chat", 300, false, (*recorder).chat},
+		{"borders", 4, true, (*recorder).borders}, {"story", 28, true, (*recorder).story}, {"costly-entries", 1, true, (*recorder).costly},
+		{"entries", 1500, false, (*recorder).entries}, {"chat", 300, false, (*recorder).chat},
 	} {
 		for i := range kind.logs {
 			title := fmt.Sprint(kind.name, "-", i+1)
@@ -75,6 +76,7 @@ type recorder struct {
 	redis    *redistest.Conn // a real one, for payloads as it writes them
 	pause    int64           // ms before the next entry
 	selected uint8
+	origins  *origins // nil: each command is an entry
 
 	lines bytes.Buffer
 	kept  int    // bytes of them
@@ -86,7 +88,7 @@ func (r *recorder) wait(d time.Duration) { r.pause += d.Milliseconds() }
 // send records what a node would put into the log for a client's command, if anything.
 func (r *recorder) send(args command.Args) {
 	spec := r.table.Find(args[0])
-	if spec == nil || !spec.Is(command.Write) || !spec.ArityOK(len(args)) {
+	if spec == nil || !spec.ArityOK(len(args)) || !spec.Is(command.Write) && r.origins == nil {
 		return
 	}
 	if spec.Rewrite != nil {
@@ -98,12 +100,23 @@ func (r *recorder) send(args command.Args) {
 			return
 		}
 	}
-	e := recordedEntry{after: r.pause, db: r.selected, args: args}
+	if r.origins != nil {
+		r.gather(args, spec.Is(command.Write))
+	} else {
+		r.record(recordedEntry{db: r.selected, args: args})
+	}
+}
+
+// record carries an entry out when the pause is over, and writes its line.
+func (r *recorder) record(e recordedEntry) {
+	e.after, r.pause = r.pause, 0
 	covered := testing.Coverage()
-	r.play(e)
-	r.pause = 0
-	fmt.Fprintf(&r.lines, "%04x +%d %d>", r.state(), e.after, e.db)
-	for _, arg := range args {
+	if _, work := r.play(e); e.whole != nil {
+		fmt.Fprintf(&r.lines, "%04x %d of %d/%d> %+q", r.state(), work, e.budget.Work, e.budget.Memory, e.whole)
+	} else {
+		fmt.Fprintf(&r.lines, "%04x +%d %d>", r.state(), e.after, e.db)
+	}
+	for _, arg := range e.args {
 		fmt.Fprintf(&r.lines, " %+q", arg)
 	}
 	r.lines.WriteByte('\n')
@@ -133,15 +146,17 @@ var incomparable = []string{
 	"HSETEX $H EX $R000 FIELDS 2 $M $q $m $q", "HSET $H $M $q", "SET $f $q EX $R000", "PERSIST $f", "LSET $l $i $q", "DUMP $l $l",
 }
 
-// types is a log of the commands of Redis, as a rule of those about one type, while keys and fields expire.
-func (r *recorder) types(int) {
+// entries is a log of the commands of Redis, as a rule of those about one type, while keys and fields expire.
+// They come several at a time, from two members.
+func (r *recorder) entries(int) {
 	m := &redistest.Maker{R: r.Rand}
 	templates := append(m.Some(slices.Concat(redistest.Templates, incomparable)), "DEL $A")
 	few := &redistest.Maker{R: rand.New(rand.NewPCG(r.Uint64N(4), 0))} // what comes again takes no room in the file
 	for _, words := range few.Stock(templates) {
 		r.send(cmd(words...))
 	}
-	for end := r.index + 200; r.index < end; {
+	r.origins = newOrigins()
+	for end := r.index + 60; r.index < end; {
 		m.Base = (r.now + r.pause) / 1000
 		switch words := m.Garbled(templates); {
 		case strings.EqualFold(words[0], "SELECT"):
@@ -157,6 +172,28 @@ func (r *recorder) types(int) {
 		default:
 			r.send(cmd(words...))
 		}
+	}
+}
+
+// costly is a log of entries whose budgets are spent before their ends, where requests of all sizes ask for what is left.
+func (r *recorder) costly(int) {
+	const sizes = 40
+	for i := range sizes {
+		r.send(cmd("SET", fmt.Sprint("string", i), strings.Repeat("v", 2000*i)))
+		r.send(cmd(slices.Concat([]string{"RPUSH", fmt.Sprint("list", i)}, make([]string, 65+i))...))
+	}
+	r.origins = newOrigins()
+	for range 30 {
+		var items []Item
+		for range 100 {
+			it, i := r.nextNames(), r.IntN(sizes)
+			it.Request.Commands = []command.Args{cmd("COPY", fmt.Sprint("string", i), "copy", "REPLACE")}
+			if r.index%2 == 0 {
+				it.Request.Commands = slices.Repeat([]command.Args{cmd("LREM", fmt.Sprint("list", i), "1", "absent")}, 1+r.IntN(2)*r.IntN(40))
+			}
+			items = append(items, it)
+		}
+		r.record(recordedEntry{whole: EncodeEntry(nil, &Entry{Items: items}), budget: keyspace.Cost{Memory: 2 << 20, Work: 80_000 + r.Int64N(40_000)}})
 	}
 }
 

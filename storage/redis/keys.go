@@ -242,8 +242,9 @@ func keysMatching(c *command.Call, args [][]byte) (command.Reply, error) {
 type scanOptions struct {
 	pattern  []byte // nil: all
 	count    int
-	typeName string // empty: all
-	names    bool   // without the values of fields
+	typed    bool // only keys of typeName, which may be that of no type
+	typeName string
+	names    bool // without the values of fields
 }
 
 // mostScanned bounds COUNT, which is a hint: all that a step passes is in memory before any of it is matched.
@@ -282,7 +283,7 @@ func parseScan(args [][]byte, also int) (o scanOptions, err error) {
 				o.pattern = nil
 			}
 		case also&scanType != 0 && is(name, "TYPE"):
-			o.typeName = strings.ToLower(string(v))
+			o.typed, o.typeName = true, strings.ToLower(string(v))
 		default:
 			return o, command.ErrSyntax
 		}
@@ -309,7 +310,7 @@ func scan(c *command.Call, args [][]byte) (command.Reply, error) {
 		return command.Reply{}, err
 	}
 	keys, next := c.Scan(cursor, o.count, func(key []byte) bool { return listed(key, o.pattern) && o.match(c, key) })
-	if o.typeName == "" {
+	if !o.typed {
 		return scanReply(next, pack(keys), nil)
 	}
 	var items command.Pack

@@ -2,11 +2,14 @@ package redis_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/redis"
 	"github.com/parlorchat/parlor/storage/redis/redistest"
 	"github.com/parlorchat/parlor/testdata/long"
 )
@@ -54,5 +57,39 @@ func differential(t *testing.T, server *redistest.Conn) {
 		}
 		d.Settle()
 		total -= 1000
+	}
+}
+
+// What no template makes is compared with nothing, however many commands are played.
+func TestEveryOptionIsPlayed(t *testing.T) {
+	played := map[string]bool{}
+	for _, left := range []string{
+		"OBJECT ENCODING|IDLETIME|REFCOUNT|HELP", "XGROUP HELP", "XINFO HELP", // are meant to differ
+		"XADD ~|LIMIT", "XTRIM ~", "GEORADIUS STOREDIST", "GEORADIUSBYMEMBER STOREDIST", "GEOSEARCHSTORE STOREDIST|ANY", // likewise what they leave
+		"EXPIRE GT", "PEXPIRE GT", "HPEXPIRE GT", // of two equal times the second is later, or in the same millisecond
+	} {
+		name, options, _ := strings.Cut(left, " ")
+		for option := range strings.SplitSeq(options, "|") {
+			played[name+" "+option] = true
+		}
+	}
+	m := &redistest.Maker{R: rand.New(rand.NewPCG(1, 2)), Careful: true}
+	for _, template := range slices.Repeat(redistest.Templates, 100) {
+		words := m.Command(template)
+		for _, word := range words {
+			played[strings.ToUpper(words[0]+" "+word[:min(len(word), 20)])] = true
+		}
+	}
+	var check func(name string, args []command.Arg)
+	check = func(name string, args []command.Arg) {
+		for _, arg := range args {
+			if arg.Token != "" && !played[name+" "+arg.Token] {
+				t.Errorf("no template has %s … %s", name, arg.Token)
+			}
+			check(name, arg.Args)
+		}
+	}
+	for _, spec := range redis.Commands() {
+		check(spec.Name, append([]command.Arg{{Token: spec.Name}}, spec.Args...))
 	}
 }

@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -34,7 +35,7 @@ type Duel struct {
 func (d *Duel) Run(args []string) {
 	d.log = append(d.log, fmt.Sprintf("%q", args))
 	name := strings.ToUpper(args[0])
-	if !d.known(args) {
+	if !d.comparable(args) {
 		return
 	}
 	if key, ok := rangesByName(args); ok && !d.oneScore(key) && string(d.Theirs.Do("OBJECT", "ENCODING", key).Str) == "skiplist" {
@@ -52,7 +53,11 @@ func (d *Duel) Run(args []string) {
 	case "GEOSEARCH", "GEORADIUS", "GEORADIUS_RO", "GEORADIUSBYMEMBER", "GEORADIUSBYMEMBER_RO":
 		d.search(args)
 	case "DUMP":
-		d.exchange(args)
+		if len(args) == 3 { // from one key to another: payloads need not be equal
+			d.restore([]string{"RESTORE", args[2], "0", args[1], "REPLACE"})
+		}
+	case "RESTORE":
+		d.restore(args)
 	case "SORT", "SORT_RO":
 		d.sort(args)
 	case "SPOP":
@@ -167,10 +172,11 @@ func (d *Duel) pop(args []string) {
 	d.compare(rem, command.Int(int64(len(members))), d.Theirs.Do(rem...))
 }
 
-// random compares how much is chosen.
+// random compares how much is chosen, and looks for that in Redis.
 func (d *Duel) random(args []string) {
 	mine, other := d.Ours.Do(args...), d.Theirs.Do(args...)
 	if len(mine.Elems) > 0 || mine.Kind == command.KindBulk {
+		d.chosen(args, flat(mine))
 		blank := func(r command.Reply) command.Reply {
 			return command.Array(command.Int(int64(r.Kind)), command.Int(int64(len(r.Elems))))
 		}
@@ -179,31 +185,61 @@ func (d *Duel) random(args []string) {
 	d.compare(args, mine, other)
 }
 
-// scan walks to the end on both. args end with a pattern.
+// chosen fails the test unless Redis has all these names, with these values if they were asked for. Only a negative count lets one come twice.
+func (d *Duel) chosen(args []string, all []command.Reply) {
+	ask := map[string]string{"SRANDMEMBER": "SISMEMBER", "HRANDFIELD": "HGET", "ZRANDMEMBER": "ZSCORE", "RANDOMKEY": "EXISTS"}[strings.ToUpper(args[0])]
+	seen := map[string]bool{}
+	for one := range slices.Chunk(all, 1+len(args)/4) {
+		name := string(one[0].Str)
+		question := slices.Concat([]string{ask}, args[1:min(len(args), 2)], []string{name})
+		there := d.Theirs.Do(question...)
+		if there.IsNull() || there.Kind == command.KindInt && there.Int == 0 || seen[name] && !strings.HasPrefix(args[2], "-") {
+			d.T.Fatalf("%s\n%q chooses %q, twice or although Redis has it not", strings.Join(d.history(args), "\n"), args, name)
+		}
+		if seen[name] = true; len(one) == 2 {
+			d.compare(question, one[1], there)
+		}
+	}
+}
+
+// flat gives what is in a reply and in its arrays.
+func flat(r command.Reply) (all []command.Reply) {
+	if len(r.Elems) == 0 {
+		return []command.Reply{r}
+	}
+	for _, e := range r.Elems {
+		all = append(all, flat(e)...)
+	}
+	return all
+}
+
+// scan walks to the end on both.
 func (d *Duel) scan(args []string) {
-	if len(args) < 2 {
+	at := 2 // of the cursor
+	if strings.EqualFold(args[0], "SCAN") {
+		at = 1
+	}
+	if len(args) <= at {
 		d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
 		return
 	}
-	if slices.ContainsFunc(args[:len(args)-1], func(a string) bool { return a == "" || a[0] == '+' || a[0] == '-' }) {
-		return // 7.0 takes that for a cursor
+	if cursor := args[at]; cursor != "0" && strings.Trim(cursor, " +-0123456789") == "" {
+		return // each has cursors of its own, and 7.0 takes more for one
 	}
 	all := func(do func(args ...string) command.Reply) command.Reply {
-		out := command.Array()
-		cursor := "0"
+		out, q := command.Array(), slices.Clone(args)
 		for range 10_000 {
-			q := append(append([]string{}, args[:len(args)-1]...), cursor, "MATCH", args[len(args)-1], "COUNT", "7")
 			r := do(q...)
 			if r.Kind == command.KindError {
 				return r
 			}
 			out.Elems = append(out.Elems, r.Elems[1].Elems...)
-			if cursor = string(r.Elems[0].Str); cursor == "0" {
+			if q[at] = string(r.Elems[0].Str); q[at] == "0" {
 				break
 			}
 		}
 		size := 1
-		if n := strings.ToUpper(args[0]); n == "HSCAN" || n == "ZSCAN" {
+		if n := strings.ToUpper(args[0]); n == "HSCAN" && !has(args, "NOVALUES") || n == "ZSCAN" {
 			size = 2
 		}
 		if strings.EqualFold(args[0], "ZSCAN") {
@@ -304,26 +340,29 @@ func (d *Duel) search(args []string) {
 	d.compare(args, mine, other)
 }
 
-// exchange restores at a second key what each server dumped, on the other one.
-func (d *Duel) exchange(args []string) {
-	if len(args) != 3 {
-		return // payloads need not be equal
-	}
-	mine, other := d.Ours.Do("DUMP", args[1]), d.Theirs.Do("DUMP", args[1])
-	if mine.Kind == command.KindBulk && other.Kind == command.KindBulk {
-		if d.Theirs.Valkey() && d.Ours.Do("TYPE", args[1]).Text() == "hash" {
+// restore takes the payload for the name of a key, and gives each server what the other has dumped of that.
+func (d *Duel) restore(args []string) {
+	ours, theirs := slices.Clone(args), slices.Clone(args)
+	if len(args) > 3 {
+		mine, other := d.Ours.Do("DUMP", args[3]), d.Theirs.Do("DUMP", args[3])
+		if mine.Kind != command.KindBulk || other.Kind != command.KindBulk {
+			d.compare([]string{"DUMP", args[3]}, mine, other)
+			return
+		}
+		if d.Theirs.Valkey() && d.Ours.Do("TYPE", args[3]).Text() == "hash" {
 			mine = other // it does not read fields that expire as Redis writes them
 		}
-		restore := []string{"RESTORE", args[2], "0", string(other.Str), "REPLACE"}
-		d.log = append(d.log, fmt.Sprintf("%q", restore))
-		d.compare(restore, d.Ours.Do(restore...), d.Theirs.Do("RESTORE", args[2], "0", string(mine.Str), "REPLACE"))
-		return
+		ours[3], theirs[3] = string(other.Str), string(mine.Str)
+		d.log = append(d.log, fmt.Sprintf("%q", ours))
 	}
-	d.compare(args, mine, other)
+	d.compare(ours, d.Ours.Do(ours...), d.Theirs.Do(theirs...))
 }
 
 // sort compares what SORT answers, as far as its order is defined.
 func (d *Duel) sort(args []string) {
+	if has(args, "ALPHA") {
+		d.sortedTexts(args)
+	}
 	set := len(args) > 1 && d.Ours.Do("TYPE", args[1]).Text() == "set"
 	if (has(args, "ALPHA") && has(args, "BY")) || (has(args, "ALPHA") && !has(args, "STORE")) || (has(args, "BY") && set && !has(args, "STORE")) {
 		if has(args, "LIMIT") || has(args, "STORE") {
@@ -334,6 +373,32 @@ func (d *Duel) sort(args []string) {
 		return
 	}
 	d.compare(args, d.Ours.Do(args...), d.Theirs.Do(args...))
+}
+
+// sortedTexts asks for the texts that a SORT goes by instead of its elements: their order is defined, up to a zero byte.
+func (d *Duel) sortedTexts(args []string) {
+	probe, by := slices.Clone(args[:2]), "#"
+	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
+		switch option := strings.ToUpper(rest[0]); {
+		case len(rest) == 1 || option != "BY" && option != "GET" && option != "STORE":
+			probe = append(probe, rest[0])
+			continue
+		case option == "BY" && !strings.Contains(rest[1], "*"):
+			return // it does not sort
+		case option == "BY":
+			probe, by = append(probe, rest[:2]...), rest[1]
+		}
+		rest = rest[1:]
+	}
+	probe = slices.Insert(probe, 2, "GET", by)
+	texts := func(side Side) command.Reply {
+		r := side.Do(probe...)
+		for i := range r.Elems {
+			r.Elems[i].Str, _, _ = bytes.Cut(r.Elems[i].Str, []byte{0})
+		}
+		return r
+	}
+	d.compare(probe, texts(d.Ours), texts(d.Theirs))
 }
 
 func (d *Duel) settleDB() {

@@ -12,29 +12,30 @@ import (
 // them. A command that stands more often is run more often.
 var Templates = []string{
 	"SET $K $V [ NX|XX ] [ GET ] [ KEEPTTL ]", "SET $A $V [ EXAT $T ] [ NX|XX ]", "SET $K $V PXAT $P", "SET $K $I", "SET $K $s EX|PX $R00000",
-	"GET $K", "GET $A", "GETSET $K $V", "GETDEL $K", "GETEX $K [ PERSIST ]", "GETEX $K EXAT $T", "GETEX $K PXAT $P", "SETNX $K $V",
+	"GET $K", "GET $A", "GETSET $K $V", "GETDEL $K", "GETEX $K [ PERSIST ]", "GETEX $K EXAT $T", "GETEX $K PXAT $P", "GETEX $K EX|PX $R00000", "SETNX $K $V",
 	"SETEX $K $R000 $V", "PSETEX $K $R00000 $V", "MGET { $A }", "MSET { $K $V }", "MSETNX { $K $V }",
 	"INCR $K", "DECR $K", "INCRBY $K $I", "DECRBY $K $I", "INCRBYFLOAT $K $F", "INCRBYFLOAT $K $D", "APPEND $K $V", "STRLEN $K",
 	"GETRANGE $K $J $J", "SUBSTR $K $J $J", "SETRANGE $K $j $V",
 
 	"DEL { $A }", "DEL $A", "UNLINK { $A }", "EXISTS { $A }", "TOUCH { $A }", "TYPE $A", "TTL $A", "PTTL $A", "EXPIRETIME $A", "PEXPIRETIME $A",
-	"EXPIRE $A $R000 [ NX|XX ]", "PEXPIRE $A $R00000", "EXPIREAT $A $T [ NX|XX|GT|LT ]", "PEXPIREAT $A $P [ NX|XX|GT|LT ] [ NX|XX|GT|LT ]",
-	"PERSIST $A", "RENAME $A $A", "RENAMENX $A $A", "COPY $A $A [ REPLACE ]", "COPY $A $A DB 3 REPLACE", "RANDOMKEY", "KEYS $G", "KEYS $k", "SCAN $G", "DBSIZE",
+	"EXPIRE $A $R000 [ NX|XX|LT ]", "PEXPIRE $A $R00000 [ NX|XX|LT ]", "EXPIREAT $A $T [ NX|XX|GT|LT ]", "PEXPIREAT $A $P [ NX|XX|GT|LT ] [ NX|XX|GT|LT ]",
+	"PERSIST $A", "RENAME $A $A", "RENAMENX $A $A", "COPY $A $A [ REPLACE ]", "COPY $A $A DB 3 REPLACE", "RANDOMKEY", "KEYS $G", "KEYS $k", "SCAN 0 [ MATCH $G ] [ COUNT $j ] [ TYPE string|hash|set|zset|list|stream|none| ]", "DBSIZE",
 	"OBJECT FREQ $A", "OBJECT NOSUCH $A",
 
 	"HSET $H { $M $V }", "HSET $H { $M $I }", "HSET $H { $s $s }", "HSET $H { $m $V }", "HMSET $H { $M $V }", "HSETNX $H $M $V", "HGET $H $M", "HMGET $H { $M }",
 	"HGETALL $H", "HKEYS $H", "HVALS $H", "HDEL $H { $M }", "HDEL $H { $m }", "HEXISTS $H $M", "HLEN $H", "HSTRLEN $H $M", "HINCRBY $H $M $I",
-	"HEXPIRE $H $R000 [ NX|XX|GT|LT ] FIELDS 1 $M", "HEXPIRE $H $R000 FIELDS 2 $M $m", "HPEXPIRE $H $R00000 [ NX|XX ] FIELDS 3 $M $m $M", "HEXPIREAT $H $T [ NX|XX|GT|LT ] FIELDS 2 $M $M", "HPEXPIREAT $H $P [ NX|XX|GT|LT ] FIELDS 2 $M $m",
+	"HEXPIRE $H $R000 [ NX|XX|GT|LT ] FIELDS 1 $M", "HEXPIRE $H $R000 FIELDS 2 $M $m", "HPEXPIRE $H $R00000 [ NX|XX|LT ] FIELDS 3 $M $m $M", "HEXPIREAT $H $T [ NX|XX|GT|LT ] FIELDS 2 $M $M", "HPEXPIREAT $H $P [ NX|XX|GT|LT ] FIELDS 2 $M $m",
 	"HPEXPIREAT $H $P FIELDS 1 $M", "HPEXPIREAT $H $P FIELDS 4 $m $m $m $m", "HTTL $H FIELDS 2 $M $m", "HPTTL $H FIELDS 2 $M $M", "HEXPIRETIME $H FIELDS 2 $M $m", "HPEXPIRETIME $H FIELDS 3 $M $m $m", "HPERSIST $H FIELDS 2 $M $m", "HEXPIRE $H -1|0|9223372036854775807 FIELDS 1 $M",
-	"HGETEX $H FIELDS 2 $M $M", "HGETEX $H EX|PX|EXAT|PXAT $T FIELDS 2 $M $m", "HGETEX $H PXAT $P FIELDS 2 $M $m", "HGETEX $H PERSIST FIELDS 2 $M $m", "HSETEX $H [ FNX|FXX ] PXAT $P FIELDS 2 $M $V $m $V", "HSETEX $H [ FNX|FXX ] [ EX $R000 ] FIELDS 1 $M $V", "HSETEX $H KEEPTTL FIELDS 1 $M $V", "HGETDEL $H FIELDS 2 $M $m",
-	"HINCRBYFLOAT $H $M $F", "HINCRBYFLOAT $H $M $D", "HRANDFIELD $H [ $j [ WITHVALUES ] ]", "HSCAN $H $G",
+	"HGETEX $H FIELDS 2 $M $M", "HGETEX $H EX|PX|EXAT|PXAT $T FIELDS 2 $M $m", "HGETEX $H PXAT $P FIELDS 2 $M $m", "HGETEX $H PERSIST FIELDS 2 $M $m", "HSETEX $H [ FNX|FXX ] PXAT $P FIELDS 2 $M $V $m $V", "HSETEX $H [ FNX|FXX ] [ EX $R000 ] FIELDS 1 $M $V", "HSETEX $H PX $R00000 FIELDS 1 $M $V", "HSETEX $H EXAT $T FIELDS 1 $M $V", "HSETEX $H KEEPTTL FIELDS 1 $M $V", "HGETDEL $H FIELDS 2 $M $m",
+	"HINCRBYFLOAT $H $M $F", "HINCRBYFLOAT $H $M $D", "HRANDFIELD $H [ $J|$i [ WITHVALUES ] ]", "HSCAN $H 0 [ MATCH $G ] [ COUNT $R ]", "HSCAN $H 0 [ MATCH $G ] NOVALUES [ COUNT $R ]",
 
 	"SADD $S { $M }", "SADD $S { $s }", "SADD $S { $m }", "SADD $S { $m } $m $m $m", "SREM $S { $M }", "SREM $S { $m }", "SMEMBERS $S", "SCARD $S", "SISMEMBER $S $M",
-	"SMISMEMBER $S { $M }", "SMOVE $S $S $M", "SPOP $S [ $j ]", "SRANDMEMBER $S [ $J ]", "SINTER { $S }", "SUNION { $S }", "SDIFF { $S }",
-	"SINTERSTORE $S { $S }", "SUNIONSTORE $S { $S }", "SDIFFSTORE $S { $S }", "SINTERCARD 2 $S $S [ LIMIT $j ]", "SINTERCARD 1 $S", "SSCAN $S $G", "SSCAN $S $k",
+	"SMISMEMBER $S { $M }", "SMOVE $S $S $M", "SPOP $S [ $j ]", "SRANDMEMBER $S [ $J|$i ]", "SINTER { $S }", "SUNION { $S }", "SDIFF { $S }",
+	"SINTERSTORE $S { $S }", "SUNIONSTORE $S { $S }", "SDIFFSTORE $S { $S }", "SINTERCARD 2 $S $S [ LIMIT $j ]", "SINTERCARD 1 $S", "SSCAN $S 0 [ MATCH $G ] [ COUNT $R ]", "SSCAN $S 0 MATCH $k COUNT $i",
 
 	"ZADD $Z { $D $M }", "ZADD $Z { $D $m }", "ZADD $Z { $i $m }", "ZADD $Z { $s $s }", "ZADD $Z [ NX|XX ] [ GT|LT ] [ CH ] { $D $M }", "ZADD $Z [ NX|XX ] [ GT|LT ] INCR $D $M",
 	"ZINCRBY $Z $D $M", "ZREM $Z { $M }", "ZREM $Z { $m }", "ZCARD $Z", "ZSCORE $Z $M", "ZMSCORE $Z { $M }", "ZRANK $Z $M", "ZREVRANK $Z $M",
+	"COPY stock:zset $A REPLACE", "ZRANK $A $m WITHSCORE", "ZREVRANK $A $m WITHSCORE",
 	"ZCOUNT $Z $B $B", "ZRANGE $Z $J $J [ REV ] [ LIMIT $J -1 ] [ WITHSCORES ]", "ZRANGE $Z $B $B BYSCORE [ REV ] [ LIMIT $J $J ] [ WITHSCORES ]",
 	"ZRANGE $L $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGE $Z $X $X BYLEX [ REV ] [ LIMIT $J $J ]", "ZRANGESTORE $Z $Z $X $X BYLEX [ REV ]", "ZLEXCOUNT $Z $X $X", "ZREMRANGEBYLEX $Z $X $X", "ZREVRANGE $Z $J $J [ WITHSCORES ]", "ZRANGEBYSCORE $Z $B $B [ WITHSCORES ] [ LIMIT $J $J ]",
 	"ZREVRANGEBYSCORE $Z $B $B [ WITHSCORES ] [ LIMIT $J $J ]", "ZRANGEBYLEX $L $X $X [ LIMIT $J $J ]", "ZREVRANGEBYLEX $L $X $X [ LIMIT $J $J ]",
@@ -42,8 +43,8 @@ var Templates = []string{
 	"ZRANGESTORE $Z $Z $J $J [ REV ] [ LIMIT $J -1 ]", "ZRANGESTORE $Z $Z $B $B BYSCORE [ REV ] [ LIMIT $J $J ]", "ZPOPMIN $Z [ $j ]", "ZPOPMAX $Z [ $j ]",
 	"ZMPOP 2 $Z $Z MIN|MAX [ COUNT $j ]", "ZUNION 2 $Z $Y [ WEIGHTS $W $W ] [ AGGREGATE SUM|MIN|MAX ] [ WITHSCORES ]",
 	"ZINTER 2 $Z $Y [ WEIGHTS $W $W ] [ AGGREGATE SUM|MIN|MAX ] [ WITHSCORES ]", "ZDIFF 2 $Z $Y [ WITHSCORES ]",
-	"ZUNIONSTORE $Z 2 $Z $Y [ WEIGHTS $W $W ] [ AGGREGATE SUM|MIN|MAX ]", "ZINTERSTORE $Z 2 $Z $Y [ AGGREGATE SUM|MIN|MAX ]", "ZDIFFSTORE $Z 2 $Z $Y",
-	"ZINTERCARD 2 $Z $Y [ LIMIT $j ]", "ZRANDMEMBER $Z [ $j [ WITHSCORES ] ]", "ZSCAN $Z $G",
+	"ZUNIONSTORE $Z 2 $Z $Y [ WEIGHTS $W $W ] [ AGGREGATE SUM|MIN|MAX ]", "ZINTERSTORE $Z 2 $Z $Y [ WEIGHTS $W $W ] [ AGGREGATE SUM|MIN|MAX ]", "ZDIFFSTORE $Z 2 $Z $Y",
+	"ZINTERCARD 2 $Z $Y [ LIMIT $j ]", "ZRANDMEMBER $Z [ $J|$i [ WITHSCORES ] ]", "ZSCAN $Z 0 [ COUNT $R ] [ MATCH $G ]",
 
 	"SETBIT $K $o 0|1", "SETBIT $K $o 1", "GETBIT $K $o", "BITCOUNT $K [ $J $J [ BYTE|BIT ] ]", "BITPOS $K 0|1 [ $J [ $J [ BYTE|BIT ] ] ]", "BITOP AND|OR|XOR $K { $K }", "BITOP NOT $K $K",
 	"BITFIELD $K { GET $n $o }", "BITFIELD $K [ OVERFLOW WRAP|SAT|FAIL ] { SET $n $o $I } [ OVERFLOW WRAP|SAT|FAIL ] { INCRBY $n $o $I }", "BITFIELD_RO $K { GET $n $o }",
@@ -53,21 +54,22 @@ var Templates = []string{
 	"BITFIELD $f { GET $n $D8 }", "BITFIELD $f [ OVERFLOW WRAP|SAT|FAIL ] { SET $n $D8 $I } { INCRBY $n $D8 $I }", "GET $f", "COPY $f $f [ REPLACE ]", "RENAME $f $f", "INCR $f", "GETDEL $f", "GETSET $f $V", "MGET $f $K",
 	"PEXPIREAT $f $P", "LPUSH $f $V", "DEL $f", "TYPE $f", "MOVE $f 3", "COPY $f $f DB 3 REPLACE", "SORT $f", "PFCOUNT $f",
 
-	"SELECT 0", "SELECT 0", "SELECT 0", "SELECT 3", "MOVE $A 3", "MOVE $A 0|3|16", "SWAPDB 3 0|4|3", "FLUSHDB [ ASYNC|SYNC ]", "FLUSHALL [ ASYNC ]",
+	"SELECT 0", "SELECT 0", "SELECT 0", "SELECT 3", "MOVE $A 3", "MOVE $A 0|3|16", "SWAPDB 3 0|4|3", "FLUSHDB [ ASYNC|SYNC ]", "FLUSHALL [ ASYNC|SYNC ]",
 	"LCS $K $K [ LEN ] [ IDX ] [ MINMATCHLEN $j ] [ WITHMATCHLEN ]", "LCS $K $K IDX [ MINMATCHLEN $j ] [ WITHMATCHLEN ]", "MSET string0 $O string1 $O",
 	"RPUSH $l { $i }", "RPUSH numbers { $D }", "SADD set0 $i", "SORT $C [ LIMIT $J $J ] [ ASC|DESC ] [ ALPHA ]", "SORT numbers [ DESC ] [ LIMIT $J $J ]", "SORT numbers [ DESC ] [ LIMIT $J $J ] STORE $l",
-	"SORT_RO $C [ ALPHA ] [ DESC ] GET string* GET #", "SORT numbers BY string* [ ALPHA ] [ LIMIT $J $J ] GET # [ GET $A ]", "SORT numbers BY hash*->m1 GET hash*->m1 GET # [ STORE $A ]",
+	"SORT_RO $C [ ALPHA ] [ ASC|DESC ] [ LIMIT $J $J ] GET string* GET #", "SORT numbers BY string* [ ALPHA ] [ LIMIT $J $J ] GET # [ GET $A ]", "SORT numbers BY hash*->m1 GET hash*->m1 GET # [ STORE $A ]",
 	"SORT $C BY nosort [ DESC ] [ LIMIT $J $J ] [ STORE $l ]", "SORT $C ALPHA [ DESC ] [ LIMIT $J $J ] STORE $l", "SORT $A ALPHA STORE $A",
 	"SORT numbers { BY nosort|string*|hash*->m1 } [ DESC ] [ STORE $l ]", "SORT_RO numbers { BY nosort|string* } [ GET # ]",
+	"MSET { $M $V } { $m $s } { $m $s } { $m $s }", "SORT $C BY * [ ALPHA ] [ DESC ] [ LIMIT $J $i ] [ GET * ] [ STORE $l ]",
 
 	"PFADD $h { $M }", "PFADD $h { $V } { $m }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $h { $V } { $V } { $V } { $V }", "PFADD $h", "PFADD $h { $s } { $s } { $s } { $s } { $s } { $s }", "PFADD $A", "PFADD $A $M", "PFCOUNT $h", "PFCOUNT { $h }", "PFMERGE $h { $h }", "PFMERGE $A $h", "GET $h",
 
 	"GEOADD $p { $x $y $M }", "GEOADD $p { $x $y $m }", "GEOADD $p { $x $y $m } $x $y $m $x $y $m", "GEOADD $p [ NX|XX ] [ CH ] { $x $y $M }", "GEOPOS $p { $M }", "GEOPOS $p { $m }", "GEODIST $p $m $m [ $u ]", "GEODIST $p $M $M $u", "GEOHASH $p { $M }",
 	"GEOSEARCH $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ] [ WITHCOORD ] [ WITHDIST ] [ WITHHASH ]", "GEOSEARCH $p FROMMEMBER $M BYBOX $a $a $u [ ASC|DESC ] [ COUNT $j ] [ WITHCOORD ] [ WITHDIST ]",
-	"GEOSEARCH $p FROMLONLAT $x $y BYBOX $a $a $u [ WITHDIST ]", "GEOSEARCH $p FROMMEMBER $M BYRADIUS $a $u COUNT $j ANY [ ASC ]", "GEOSEARCHSTORE $p $p FROMMEMBER $M BYBOX $a $a $u [ WITHCOORD|WITHDIST|WITHHASH ]", "GEOSEARCHSTORE $p $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ]", "GEORADIUS $p $x $y $a $u [ WITHDIST ] [ COUNT $j ] [ ASC|DESC ]",
-	"GEORADIUS $p $x $y $a $u STORE $Z", "GEORADIUS_RO $p $x $y $a $u [ WITHHASH ]", "GEORADIUSBYMEMBER $p $M $a $u [ WITHDIST ] [ DESC ]", "GEORADIUSBYMEMBER_RO $p $m $a $u [ COUNT $j ANY ]", "GEORADIUSBYMEMBER $p $M $a $u STORE $p",
+	"GEOSEARCH $p FROMLONLAT $x $y BYBOX $a $a $u [ WITHDIST ]", "GEOSEARCH $p FROMMEMBER $M BYRADIUS $a $u COUNT $j ANY [ ASC ]", "GEOSEARCHSTORE $p $p FROMMEMBER $M BYBOX $a $a $u [ WITHCOORD|WITHDIST|WITHHASH ]", "GEOSEARCHSTORE $p $p FROMLONLAT $x $y BYRADIUS $a $u [ ASC|DESC ] [ COUNT $j ]", "GEORADIUS $p $x $y $a $u " + radiusOptions,
+	"GEORADIUS $p $x $y $a $u STORE $Z", "GEORADIUS_RO $p $x $y $a $u " + radiusOptions, "GEORADIUSBYMEMBER $p $M $a $u " + radiusOptions, "GEORADIUSBYMEMBER_RO $p $m $a $u " + radiusOptions, "GEORADIUSBYMEMBER $p $M $a $u STORE $p",
 
-	"DUMP $A $A", "DUMP $K $K", "DUMP $A",
+	"DUMP $A $A", "DUMP $K $K", "DUMP $A", "RESTORE $A 0|-1|$R00000|$P $A [ REPLACE ] [ ABSTTL ] [ IDLETIME $b ] [ FREQ $b|255|256 ]", "RESTORE $A $R00000|$P $A REPLACE [ ABSTTL ]",
 
 	"COPY stock:hash $H REPLACE", "COPY stock:set $S REPLACE", "COPY stock:more $S REPLACE", "COPY stock:zset $Z REPLACE", "COPY stock:lex $L REPLACE", "COPY stock:list $l REPLACE",
 	"COPY stock:stream $Q REPLACE", "COPY stock:stream $Q REPLACE", "XDEL $Q { 0-1|0-2|1-0|1-1 }", "ZINTERSTORE $Z 2 $Z stock:set|stock:more|stock:zset", "ZDIFFSTORE $Z 2 $Z stock:set|stock:more|stock:zset",
@@ -83,12 +85,14 @@ var Templates = []string{
 	"XLEN $Q", "XRANGE $Q $N $N [ COUNT $j ]", "XREVRANGE $Q $N $N [ COUNT $j ]", "XDEL $Q { $E }", "XTRIM $Q MAXLEN [ = ] $R", "XTRIM $Q MINID [ = ] $E", "XTRIM $Q [ MAXLEN $R ] [ MINID $E ] [ LIMIT $b ]",
 	"XSETID $Q $E [ ENTRIESADDED $R ] [ MAXDELETEDID $E ]", "XREAD [ COUNT $j ] STREAMS $Q $E", "XREAD [ COUNT $j ] STREAMS $Q $Q $E $E", "XREAD STREAMS $Q $", "XREAD BLOCK 1|20|-1 STREAMS $Q $E",
 	"XREADGROUP GROUP $g $c [ COUNT $j ] [ NOACK ] STREAMS $Q >", "XREADGROUP GROUP $g $c COUNT 3 STREAMS $Q >", "XREADGROUP GROUP $g $c [ COUNT $j ] STREAMS $Q $E",
-	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E", "XREADGROUP GROUP $g $c BLOCK 1|20|-1 STREAMS $Q >|0", "XADD $Q $U { $s $s }",
+	"XREADGROUP GROUP $g $c STREAMS $Q $Q > $E", "XREADGROUP GROUP $g $c BLOCK 1|20|-1 STREAMS $Q >|0", "XADD $Q $U { $s $s }", "XADD $Q $v { $M $V }",
 	"XGROUP CREATE $Q $g $E|$ [ MKSTREAM ] [ ENTRIESREAD $R ]", "XGROUP CREATE $Q $g 0 MKSTREAM", "XGROUP SETID $Q $g $E|$ [ ENTRIESREAD $R ]", "XGROUP DESTROY $Q $g", "XGROUP CREATECONSUMER $Q $g $c",
 	"XGROUP DELCONSUMER $Q $g $c", "XGROUP NOSUCH $Q", "XACK $Q $g { $E }", "XPENDING $Q $g", "XPENDING $Q $g [ IDLE $w ] $N $N $j [ $c ]",
 	"XCLAIM $Q $g $c $w { $E } [ IDLE $w ] [ RETRYCOUNT $j ] [ FORCE ] [ JUSTID ]", "XCLAIM $Q $g $c $w { $E } [ TIME $P ] [ LASTID $E ]", "XCLAIM $Q $g $c 0 { $E } { $E } IDLE 7200000 FORCE",
 	"XAUTOCLAIM $Q $g $c $w $E|- [ COUNT $R ] [ JUSTID ]", "XINFO STREAM $Q", "XINFO STREAM $Q FULL [ COUNT $j ]", "XINFO GROUPS $Q", "XINFO CONSUMERS $Q $g",
 }
+
+const radiusOptions = "[ WITHCOORD ] [ WITHDIST ] [ WITHHASH ] [ COUNT $j [ ANY ] ] [ ASC|DESC ]"
 
 // Maker makes random commands.
 type Maker struct {
@@ -236,6 +240,9 @@ func (m *Maker) argument(kind string) string {
 	case "U": // rises
 		m.next++
 		return fmt.Sprintf("%d-%d", m.next/3%80, m.next%3)
+	case "v": // rises too, and leaves the sequence to the server
+		ms, _, _ := strings.Cut(m.argument("U"), "-")
+		return ms + "-*"
 	case "*": // after which small ids are too small
 		if n(20) == 0 {
 			return "*"

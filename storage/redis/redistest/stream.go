@@ -46,7 +46,7 @@ func (d *Duel) Pipeline(m *Maker, templates []string, n int) {
 	}
 	addSome := func(n int) {
 		for n > 0 {
-			if args := m.Garbled(templates); plain(args, false) && d.known(args) {
+			if args := m.Garbled(templates); plain(args, false) && d.comparable(args) {
 				add(args...)
 				n--
 			}
@@ -85,13 +85,15 @@ func (d *Duel) comparePiped(commands [][]string) {
 	}
 }
 
-// known says whether the real server is new enough for a command in that form.
-func (d *Duel) known(args []string) bool {
+// comparable says whether the real server is new enough for a command in that form, and is to come to the same.
+func (d *Duel) comparable(args []string) bool {
 	name := strings.ToUpper(args[0])
 	switch {
+	case (name == "XADD" || name == "XTRIM") && slices.Contains(args, "~"):
+		return false // each removes whole parts of its own
 	case slices.Contains(Grown, name) && len(args) > 3:
 		return d.Theirs.Has("WAITAOF")
-	case name == "XREAD" && slices.Contains(args, "+"):
+	case name == "XREAD" && slices.Contains(args, "+"), name == "HSCAN" && has(args, "NOVALUES"):
 		return d.Theirs.Later()
 	}
 	return d.Theirs.Has(name) || !strings.HasPrefix(name, "H")
@@ -116,7 +118,7 @@ func (d *Duel) Transaction(m *Maker, templates []string, n int, other [2]*Conn) 
 	}
 	commands := [][]string{{"MULTI"}}
 	for len(commands) <= n {
-		if args := m.Garbled(templates); plain(args, true) && d.known(args) {
+		if args := m.Garbled(templates); plain(args, true) && d.comparable(args) {
 			commands = append(commands, args)
 			d.log = append(d.log, fmt.Sprintf("%q, in a transaction", args))
 		}

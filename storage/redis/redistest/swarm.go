@@ -7,7 +7,8 @@ import (
 )
 
 // themes are the kinds of keys that belong together.
-var themes = [][]string{{"$K"}, {"$f"}, {"$h"}, {"$H"}, {"$S"}, {"$l", "numbers"}, {"$Z"}, {"$Z", "$L"}, {"$p"}, {"$Q"}, {"$Q"}, {"$Q"}}
+var themes = [][]string{{"$K"}, {"$f"}, {"$h"}, {"$H"}, {"$S"}, {"$l", "numbers"}, {"$Z"}, {"$Z", "$L"}, {"$p"}, {"$Q"}, {"$Q"}, {"$Q"},
+	{"$C", "MSET", "stock:list", "stock:set", "stock:zset"}}
 
 // Some gives the templates for a round: all of them, or as a rule a random part of those about one type.
 //

@@ -67,6 +67,7 @@ type sweeper struct {
 	looking atomic.Bool
 	made    atomic.Int64
 	swept   atomic.Int64
+	value   []byte        // of the keys
 	whole   int64         // in the place of sweepsFew
 	each    time.Duration // that the removal of a key takes
 	limits  []int         // of the ticks so far
@@ -77,7 +78,7 @@ type sweeper struct {
 // makeBrief makes keys that expire after a millisecond.
 func (s *sweeper) makeBrief(c *command.Call, n int) error {
 	for range n {
-		if err := c.SetEx(fmt.Append(nil, "brief", s.made.Add(1)), []byte("v"), c.Now+1); err != nil {
+		if err := c.SetEx(fmt.Append(nil, "brief", s.made.Add(1)), s.value, c.Now+1); err != nil {
 			return err
 		}
 	}
@@ -153,6 +154,18 @@ func TestWritersPayForTicks(t *testing.T) {
 	s.expire(t, 4*quiet)
 	if s.lookOnce(t, pace); s.left() != 0 {
 		t.Errorf("%d keys are left after a busy second", s.left())
+	}
+}
+
+// A tick removes fewer large values than small ones, so their writers pay for more ticks.
+func TestTicksKeepUpWithLargeValues(t *testing.T) {
+	t.Parallel()
+	s := newSweeper(t, &sweeper{value: make([]byte, sweepsFew*8<<10)}) // one fills a tick
+	pace := s.newTickPace()
+	s.expire(t, 6*freeTicks)
+	s.lookOnce(t, pace)
+	if removed := s.swept.Load() / (1 + sweepsFew); removed != s.made.Load() {
+		t.Errorf("%d of %d values are removed after a busy second", removed, s.made.Load())
 	}
 }
 

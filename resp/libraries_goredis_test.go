@@ -26,11 +26,14 @@ func playGoRedis(t *testing.T, protocol int, steps []libStep) []outcome {
 	p := &goRedisPlayer{protocol: protocol, clients: map[string]*goredis.Client{}, started: map[string]chan outcome{},
 		heard: map[string]*goredis.PubSub{}}
 	defer p.close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	var out []outcome
 	for _, s := range steps {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		t.Cleanup(cancel) // what a step starts outlasts it
 		v, err := p.step(ctx, s)
+		if ctx.Err() != nil {
+			t.Fatalf("%s: %s %q at %s does not end", s.where, s.Verb, s.Args, s.Addr)
+		}
 		out = append(out, told(v, err))
 	}
 	return out

@@ -108,7 +108,8 @@ func TestALongMessageCountsOnce(t *testing.T) {
 	t.Parallel()
 	const crowd, burst = 12, 20
 	text := strings.Repeat("x", moreThanSocketsHold/burst)
-	srv := startServer(t, Config{ClientMemory: 2 * moreThanSocketsHold}, newFakeStore())
+	// The last one reads nothing until all others have.
+	srv := startServer(t, Config{ClientMemory: 2 * moreThanSocketsHold, WriteTimeout: time.Hour}, newFakeStore())
 	publisher := dial(t, srv.Addr())
 	var all []*testClient
 	for i := range crowd {

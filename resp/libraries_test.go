@@ -311,7 +311,7 @@ func playProgram(t *testing.T, steps []libStep, name string, args ...string) []o
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // for all steps, which beside a crowd take 20 times as long
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // for all steps, which beside a test of a crowd are many times slower
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	var out, complaints bytes.Buffer

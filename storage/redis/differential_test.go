@@ -77,7 +77,7 @@ func TestEveryOptionIsPlayed(t *testing.T) {
 	for _, template := range slices.Repeat(redistest.Templates, 100) {
 		words := m.Command(template)
 		for _, word := range words {
-			played[strings.ToUpper(words[0]+" "+word[:min(len(word), 20)])] = true
+			played[strings.ToUpper(words[0]+" "+word)] = true
 		}
 	}
 	var check func(name string, args []command.Arg)

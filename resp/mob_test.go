@@ -29,10 +29,10 @@ import (
 // in all ways that there are, while the lead changes. Whoever stays and reads gets whole frames and
 // an answer, and afterwards nothing is kept, counted or claimed for anybody.
 //
-// PARLOR_MOB is how many connections come and go. No run can be repeated: the scheduler decides.
+// PARLOR_MOB is how many connections come and go. No run can be repeated: the scheduler decides. It keeps
+// all processors busy, so no other test runs beside it.
 func TestAMobLeavesNothingBehind(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	const atATime = 48
 	visits, _ := strconv.Atoi(os.Getenv("PARLOR_MOB"))
 	nodes := startNodes(t, 3)
@@ -208,16 +208,21 @@ func (r *rowdy) leave(socket *net.TCPConn) {
 	}
 }
 
+// mobPatience is for how long a rowdy may hear nothing. A whole batch has no limit: the servers have so little
+// memory that each of its writes may stand in line at the exit, behind the rest of the mob. Who hangs and is
+// sent the messages of others is found when these have left.
+const mobPatience = 2 * time.Minute
+
 // ask sends a batch and reads up to the answer to a PING behind it.
 func (r *rowdy) ask(replies *bufio.Reader, round int) error {
 	before, word := len(r.said), fmt.Sprint("round ", round)
 	// The first DISCARD may be the one that is not answered; a PING would be queued without them.
 	text := r.batch() + frame("DISCARD") + frame("DISCARD") + frame("PING", word)
-	_ = r.conn.SetDeadline(time.Now().Add(time.Minute))
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	sending.Go(func() { _, _ = io.WriteString(r.conn, text) }) // the reader hears of it, too
 	for last := "nothing"; ; {
+		_ = r.conn.SetDeadline(time.Now().Add(mobPatience))
 		reply, err := readReply(replies)
 		if err != nil {
 			_ = r.conn.SetDeadline(time.Now())

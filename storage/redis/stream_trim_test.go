@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/parlorchat/parlor/storage/redis/redistest"
+	"github.com/parlorchat/parlor/testdata/long"
 )
 
 // Who trims roughly is left with what Redis leaves, as long as entries go from
@@ -14,7 +15,7 @@ func TestRoughTrimmingAsInRedis(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	r := rand.New(rand.NewPCG(redistest.Seed(t), 0))
-	for range 20 {
+	for range long.Rounds(20) {
 		o := newOurs()
 		d := &redistest.Duel{T: t, Ours: &side{o, 2}, Theirs: server, Proto: 2, Verify: o.state.Verify}
 		server.Do("FLUSHALL")

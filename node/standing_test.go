@@ -76,6 +76,9 @@ func (l *line) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *
 			arrived <- id
 		}
 		<-held
+		if resp.Term > args.Term { // the request was late, too, and would bring word of a successor
+			return errCut
+		}
 	}
 	return err
 }

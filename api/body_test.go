@@ -65,6 +65,9 @@ func TestBodiesComeInAnyForm(t *testing.T) {
 		"too long, in chunks":           {pageHead + chunked(page(limit+1)) + next, "[413 200]"},
 		"after asking whether it may":   {pageHead + "Expect: 100-continue\r\n" + sized(page(100), 0), "[100 200]"},
 		"broken off behind valid JSON":  {pageHead + sized(page(100), 1), "[422]"},
+		"broken off behind a chunk":     {pageHead + strings.TrimSuffix(chunked(page(100)), "0\r\n\r\n"), "[422]"},
+		"broken off before the end":     {pageHead + strings.TrimSuffix(chunked(page(100)), "\r\n"), "[422]"},
+		"a chunk with a long preamble":  {pageHead + strings.Replace(chunked(page(100)), "1\r\n", "1;"+strings.Repeat("x", limit/2)+"\r\n", 1), "[422]"},
 		"a chunk that is none":          {pageHead + "Transfer-Encoding: chunked\r\n\r\nzz\r\n" + next, "[422]"},
 		"unread, and no request itself": {"POST /v1/logout HTTP/1.1\r\nHost: x\r\n" + sized(next, 0), "[401]"},
 	} {

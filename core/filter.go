@@ -4,16 +4,32 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/match"
-
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
+// sieve is a VisitorFilter made ready for many visitors. A client chooses how long its parts are, so what
+// takes time by them is done once, or counted as work for each visitor.
+type sieve struct {
+	VisitorFilter
+	page    []byte // Page, in lower case
+	name    string // Name, likewise
+	varWork int    // of looking up all Vars
+}
+
+func newSieve(f VisitorFilter) *sieve {
+	s := &sieve{VisitorFilter: f, page: []byte(strings.ToLower(f.Page)), name: strings.ToLower(f.Name)}
+	for name := range f.Vars {
+		s.varWork += 1 + len(name)/keyspace.StepsOfARow
+	}
+	return s
+}
+
 // matches says whether a visitor, with his variables, passes the filter.
-func (f *VisitorFilter) matches(tx *keyspace.Tx, v *Visitor) (bool, error) {
-	if !f.matchesFields(v) {
+func (f *sieve) matches(tx *keyspace.Tx, v *Visitor) (bool, error) {
+	if !f.matchesFields(tx, v) {
 		return false, nil
 	}
+	tx.Work(f.varWork)
 	for name, want := range f.Vars {
 		if !strings.EqualFold(v.Vars[name], want) {
 			return false, nil
@@ -26,15 +42,15 @@ func (f *VisitorFilter) matches(tx *keyspace.Tx, v *Visitor) (bool, error) {
 	return (f.Department == "" || department == f.Department) && (f.Agent == "" || agent == f.Agent), err
 }
 
-func (f *VisitorFilter) matchesFields(v *Visitor) bool {
+func (f *sieve) matchesFields(tx *keyspace.Tx, v *Visitor) bool {
 	return (f.ID == "" || v.ID == f.ID) &&
 		(f.Status == "" || v.Status == f.Status) &&
 		(f.Segment == "" || slices.Contains(v.Segments, f.Segment)) &&
 		(f.Campaign == "" || v.Campaign == f.Campaign) &&
-		(f.Page == "" || matchPattern(f.Page, v.PageURL)) &&
+		(f.Page == "" || tx.Match([]byte(strings.ToLower(v.PageURL)), f.page)) &&
 		(f.Country == "" || strings.EqualFold(v.Country, f.Country)) &&
 		(f.Language == "" || strings.EqualFold(v.Language, f.Language)) &&
-		(f.Name == "" || strings.Contains(strings.ToLower(v.Name), strings.ToLower(f.Name))) &&
+		(f.Name == "" || strings.Contains(strings.ToLower(v.Name), f.name)) &&
 		(f.Email == "" || strings.EqualFold(v.Email, f.Email))
 }
 
@@ -51,18 +67,6 @@ func whereIs(tx *keyspace.Tx, v *Visitor) (department, agent string, err error) 
 		department = v.Route.Department
 	}
 	return department, "", nil
-}
-
-// matchEffort bounds what matching one text may cost, in steps: patterns with
-// many stars would otherwise try almost for ever.
-const matchEffort = 10_000
-
-// matchPattern compares without case: * stands for any text, ? for one
-// character, \ takes the next one as it is. A pattern that costs too much does
-// not match.
-func matchPattern(pattern, text string) bool {
-	matched, _ := match.MatchLimit(strings.ToLower(text), strings.ToLower(pattern), matchEffort)
-	return matched
 }
 
 // eachStatus pages through the objects of one status, or of all, one status

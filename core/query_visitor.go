@@ -65,7 +65,7 @@ type VisitorFilter struct {
 	Campaign   string
 	Department string // of the ongoing chat, else of the route
 	Agent      string // of the ongoing chat
-	Page       string // pattern over page_url, with * and ?
+	Page       string // pattern over page_url, as keyspace.Match takes it
 	Country    string
 	Language   string
 	Name       string // part of the name
@@ -77,8 +77,8 @@ type VisitorFilter struct {
 // with, else the former next. limit is 1 to MaxPage. next is "" after the last
 // page; a page may be short, even empty, before that, because a call looks at
 // no more than maxExamined visitors.
-func ListVisitors(tx *keyspace.Tx, site string, f VisitorFilter, cursor string, limit int) (visitors []Visitor, next string, err error) {
-	visitors = []Visitor{}
+func ListVisitors(tx *keyspace.Tx, site string, filter VisitorFilter, cursor string, limit int) (visitors []Visitor, next string, err error) {
+	visitors, f := []Visitor{}, newSieve(filter)
 	if f.ID != "" {
 		v, ok, err := GetVisitor(tx, f.ID)
 		if err != nil || !ok || v.Site != site {

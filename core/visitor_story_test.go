@@ -346,6 +346,7 @@ func TestVisitorsAreFound(t *testing.T) {
 		{core.VisitorFilter{Agent: "alice"}, "v03"},
 		{core.VisitorFilter{Department: "sales"}, "v03"},
 		{core.VisitorFilter{Page: "*/P/7"}, "v07"},
+		{core.VisitorFilter{Page: "*/p/2[3-9]"}, "v24 v23"},
 		{core.VisitorFilter{Name: "visitor 24"}, "v24"},
 		{core.VisitorFilter{Email: "V24@example.org"}, "v24"},
 		{core.VisitorFilter{ID: "v11"}, "v11"},
@@ -359,14 +360,39 @@ func TestVisitorsAreFound(t *testing.T) {
 	if _, _, err := core.ListVisitors(w.View(), "shop", core.VisitorFilter{}, "nonsense", 4); core.CodeOf(err) != core.CodeInvalid {
 		t.Fatalf("bad cursor: %v", err)
 	}
-	// A pattern made to cost for ever costs little.
-	w.ok(core.VisitorUpdate{ID: "v00", Fields: map[string]string{"page_url": strings.Repeat("a", 2048)}}.Args())
-	if got := find(core.VisitorFilter{Page: strings.Repeat("*a", 40) + "*b"}); got != "" {
-		t.Errorf("a hopeless pattern matches %q", got)
-	}
 	r := w.ok(command.New("VISITOR.LIST", "shop", "VAR", "odd", "true", "country", "de", "COUNT", "1"))
 	if len(r.Elems) != 2 || len(r.Elems[1].Elems) != 1 || r.Elems[0].Text() == "0" {
 		t.Fatalf("%+v", r)
+	}
+}
+
+// A list holds up other clients, and in a transaction the state machine, until it has counted enough work to be
+// put aside or ended. Visitors choose their addresses and a client his filter: it is little work, or it counts.
+func TestAFilterCountsWhatItCosts(t *testing.T) {
+	w := newWorld(t)
+	w.ok(core.VisitorCreate{ID: "vera", Site: "shop", Fields: map[string]string{"page_url": strings.Repeat("a", 2048)}}.Args())
+	unset := map[string]string{}
+	for i := range 2000 {
+		unset[fmt.Sprint("var", i)] = ""
+	}
+	for name, c := range map[string]struct {
+		filter core.VisitorFilter
+		little bool
+	}{
+		"many stars":           {core.VisitorFilter{Page: strings.Repeat("*a", 10) + "*b*"}, true},
+		"a long near miss":     {core.VisitorFilter{Page: "*" + strings.Repeat("a", 500) + "b*"}, false},
+		"many variables":       {core.VisitorFilter{Vars: unset}, false},
+		"one with a long name": {core.VisitorFilter{Vars: map[string]string{strings.Repeat("v", 1<<20): ""}}, false},
+	} {
+		tx := w.View()
+		little := tx.Within(1000, func() {
+			if _, _, err := core.ListVisitors(tx, "shop", c.filter, "", 1); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+		if little != c.little {
+			t.Errorf("%s: done within the work of 1000 rows: %v, want %v", name, little, c.little)
+		}
 	}
 }
 

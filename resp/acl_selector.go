@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/redis"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // aclSelector is a set of rules that together may allow a call.
@@ -156,7 +156,7 @@ func (u *aclSelector) mayCall(e *entry, args [][]byte) bool {
 func (u *aclSelector) mayUse(use *keyUse) bool {
 	read, write := use.rights()
 	for _, k := range u.keys {
-		if (k.read || !read) && (k.write || !write) && redis.Match(use.key, []byte(k.pattern)) {
+		if (k.read || !read) && (k.write || !write) && keyspace.Match(use.key, []byte(k.pattern)) {
 			return true
 		}
 	}
@@ -215,6 +215,6 @@ func (u *aclSelector) checkChannels(e *entry, args [][]byte) *aclDenial {
 // mayListen says whether a channel is allowed, or, literally, a pattern.
 func (u *aclSelector) mayListen(channel []byte, literal bool) bool {
 	return slices.ContainsFunc(u.channels, func(p string) bool {
-		return p == "*" || p == string(channel) || !literal && redis.Match(channel, []byte(p))
+		return p == "*" || p == string(channel) || !literal && keyspace.Match(channel, []byte(p))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 var (
@@ -226,9 +227,14 @@ func commandList(s *session, args [][]byte) (command.Reply, error) {
 	case "MODULE":
 		keep = func(e *entry) bool { return e.spec.Is(command.Module) && strings.EqualFold(value, "parlor") }
 	case "ACLCAT":
-		keep = func(e *entry) bool { return slices.Contains(e.categories, strings.ToLower(value)) }
+		category := strings.ToLower(value)
+		keep = func(e *entry) bool { return slices.Contains(e.categories, category) }
 	case "PATTERN":
-		keep = func(e *entry) bool { return matches(e.lower, value) }
+		pattern, err := namePattern(args[4])
+		if err != nil {
+			return command.Reply{}, err
+		}
+		keep = func(e *entry) bool { return keyspace.Match([]byte(e.lower), pattern) }
 	default:
 		return command.Reply{}, command.ErrSyntax
 	}

@@ -1,11 +1,11 @@
 package resp
 
 import (
-	"strings"
-
-	"github.com/tidwall/match"
+	"bytes"
+	"slices"
 
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 func configCommands() []local {
@@ -30,18 +30,24 @@ func configCommands() []local {
 // configGet answers with the names that Redis has for what there is, spelt as
 // the client did if it gave no pattern. The password is never shown.
 func configGet(s *session, args [][]byte) (command.Reply, error) {
+	patterns := make([][]byte, len(args)-2)
+	for i, arg := range args[2:] {
+		var err error
+		if patterns[i], err = namePattern(arg); err != nil {
+			return command.Reply{}, err
+		}
+	}
 	var out []command.Reply
 	for _, p := range s.server.parameters() {
-		for _, pattern := range args[2:] {
-			if matches(p.name, string(pattern)) {
-				name := p.name
-				if !strings.ContainsAny(string(pattern), "*?[") {
-					name = string(pattern)
-				}
-				out = append(out, command.BulkString(name), command.BulkString(p.get()))
-				break
-			}
+		name := []byte(p.name)
+		i := slices.IndexFunc(patterns, func(pattern []byte) bool { return keyspace.Match(name, pattern) })
+		if i < 0 {
+			continue
 		}
+		if !bytes.ContainsAny(patterns[i], "*?[") {
+			name = args[2+i]
+		}
+		out = append(out, command.BulkString(string(name)), command.BulkString(p.get()))
 	}
 	return command.Map(out...), nil
 }
@@ -62,14 +68,12 @@ func configSet(s *session, args [][]byte) (command.Reply, error) {
 	return command.OK, nil
 }
 
-// matchSteps bounds the comparison of a name with a client's pattern.
-const matchSteps = 10_000
-
-// matches compares without case; * and ? stand for anything and for one
-// character.
-func matches(name, pattern string) bool {
-	ok, _ := match.MatchLimit(strings.ToLower(name), strings.ToLower(pattern), matchSteps)
-	return ok
+// namePattern makes of a client's pattern one for names in lower case.
+func namePattern(arg []byte) ([]byte, error) {
+	if len(arg) > maxPattern {
+		return nil, errLongPattern
+	}
+	return bytes.ToLower(arg), nil
 }
 
 // resetStats sets to zero what INFO tells of commands and connections, but not

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/parlorchat/parlor/storage/redis"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // A client takes patterns up and drops them at random. Each message goes to him once for each that
@@ -33,7 +33,7 @@ func TestPatternsAreFoundByHowTheyBegin(t *testing.T) {
 		}
 		channel, matches := word(`aaabbb*]`), 0
 		for pattern := range patterns {
-			if redis.Match([]byte(channel), []byte(pattern)) {
+			if keyspace.Match([]byte(channel), []byte(pattern)) {
 				matches++
 			}
 		}

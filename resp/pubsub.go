@@ -11,7 +11,7 @@ import (
 
 	"github.com/parlorchat/parlor/resp/wire"
 	"github.com/parlorchat/parlor/storage/command"
-	"github.com/parlorchat/parlor/storage/redis"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 // audience says how subscribers chose what they hear.
@@ -89,7 +89,7 @@ func newPubsub(live *settings, dropped *atomic.Int64) *pubsub {
 }
 
 // literalStart is what all channels that match a pattern begin with.
-func literalStart(pattern string) string { return string(redis.LiteralPrefix([]byte(pattern))) }
+func literalStart(pattern string) string { return string(keyspace.LiteralPrefix([]byte(pattern))) }
 
 // patternsFor gives those that may match a channel, and who hears each. The caller holds mu.
 func (p *pubsub) patternsFor(channel []byte) iter.Seq2[string, map[*subscriber]struct{}] {
@@ -282,7 +282,7 @@ func (p *pubsub) deliver(kind audience, channel, message []byte, t *hearers) (re
 		return receivers
 	}
 	for pattern, who := range p.patternsFor(channel) {
-		if redis.Match(channel, []byte(pattern)) {
+		if keyspace.Match(channel, []byte(pattern)) {
 			receivers += p.send(who, append([]command.Reply{command.BulkString("pmessage"), command.BulkString(pattern)}, text[1:]...), t)
 		}
 	}
@@ -351,7 +351,7 @@ func (p *pubsub) active(kind audience, pattern []byte) []string {
 	defer p.mu.RUnlock()
 	names := []string{}
 	for name := range p.byName[kind] {
-		if pattern == nil || redis.Match([]byte(name), pattern) {
+		if pattern == nil || keyspace.Match([]byte(name), pattern) {
 			names = append(names, name)
 		}
 	}

@@ -246,6 +246,8 @@ func TestMessagesAndSubscriptionsAreBounded(t *testing.T) {
 		t.Errorf("the subscriber got %d bytes", len(got))
 	}
 	c.want("-ERR pattern is longer than 1024 bytes", "PSUBSCRIBE", strings.Repeat("*a", 513))
+	c.want("-ERR pattern is longer than 1024 bytes", "CONFIG", "GET", "databases", strings.Repeat("*a", 513))
+	c.want("-ERR pattern is longer than 1024 bytes", "COMMAND", "LIST", "FILTERBY", "PATTERN", strings.Repeat("*a", 513))
 	c.want("-ERR channel is longer than 8192 bytes", "SUBSCRIBE", "ok", strings.Repeat("a", 8193))
 	c.want("-ERR channel is longer than 8192 bytes", "PUBLISH", strings.Repeat("a", 8193), "m")
 	counted := func() int64 { return there.clients()[0].hears.Load().bytes.Load() }

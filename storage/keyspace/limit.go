@@ -91,6 +91,9 @@ func (l *limited) looking(fn func(key, value []byte) bool) func(key, value []byt
 	}
 }
 
+// StepsOfARow is how many steps of a tight loop are as much Work as a row.
+const StepsOfARow = 64
+
 // Work is for commands that work long on few rows: they call it before they do as much as it is
 // to pass so many, some 100 ns each. It counts for Within and Afford, and a long reader may wait
 // for his turn.

@@ -69,7 +69,7 @@ func dump(c *command.Call, args [][]byte) (command.Reply, error) {
 	case len(b) > maxDump:
 		return command.Reply{}, errDumpSize
 	}
-	c.Work(len(b) / stepsOfARow)
+	c.Work(len(b) / keyspace.StepsOfARow)
 	return command.Bulk(appendFooter(b)), nil
 }
 
@@ -199,7 +199,7 @@ func load(c *command.Call, key, payload []byte, version uint16) error {
 	default:
 		return errDumpType(kind, version)
 	}
-	c.Work(r.items + r.unpacked/stepsOfARow) // a payload that is refused has made no rows
+	c.Work(r.items + r.unpacked/keyspace.StepsOfARow) // a payload that is refused has made no rows
 	if err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (h hll) raise(c *command.Call, register, value int) (_ hll, changed bool, e
 	if h[4] == hllDense {
 		return h.raiseDense(register, value)
 	}
-	c.Work(len(h) / stepsOfARow)
+	c.Work(len(h) / keyspace.StepsOfARow)
 	return h.raiseSparse(register, value)
 }
 
@@ -397,7 +397,7 @@ func pfcount(c *command.Call, args [][]byte) (command.Reply, error) {
 	case h[15]&0x80 == 0:
 		return command.Int(int64(binary.LittleEndian.Uint64(h[8:]))), nil
 	}
-	c.Work(len(h) / stepsOfARow)
+	c.Work(len(h) / keyspace.StepsOfARow)
 	var counts hllHistogram
 	if err := counts.addString(h); err != nil {
 		return command.Reply{}, err
@@ -418,7 +418,7 @@ func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 		if h == nil {
 			continue
 		}
-		c.Work(len(h) / stepsOfARow)
+		c.Work(len(h) / keyspace.StepsOfARow)
 		if err := h.raiseTo(&all); err != nil {
 			return command.Reply{}, err
 		}
@@ -432,7 +432,7 @@ func countUnion(c *command.Call, keys [][]byte) (command.Reply, error) {
 
 func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 	var all [hllRegisters]byte
-	c.Work(len(all) / stepsOfARow)
+	c.Work(len(all) / keyspace.StepsOfARow)
 	out, dense := newHLL(), false
 	for i, key := range args[1:] {
 		c.LoadKeys(i, keyspace.Each(args[1:]))
@@ -444,7 +444,7 @@ func pfmerge(c *command.Call, args [][]byte) (command.Reply, error) {
 		if h == nil {
 			continue
 		}
-		c.Work(len(h) / stepsOfARow)
+		c.Work(len(h) / keyspace.StepsOfARow)
 		if err := h.raiseTo(&all); err != nil {
 			return command.Reply{}, err
 		}

@@ -229,8 +229,8 @@ func randomkey(c *command.Call, _ [][]byte) (command.Reply, error) {
 
 func keysMatching(c *command.Call, args [][]byte) (command.Reply, error) {
 	var out command.Pack
-	c.EachKey(LiteralPrefix(args[1]), func(key []byte, _ keyspace.Type) bool {
-		if listed(key, args[1]) && matches(c, key, args[1]) {
+	c.EachKey(keyspace.LiteralPrefix(args[1]), func(key []byte, _ keyspace.Type) bool {
+		if listed(key, args[1]) && c.Match(key, args[1]) {
 			out.Bulk(key)
 		}
 		return !out.Full()
@@ -292,7 +292,7 @@ func parseScan(args [][]byte, also int) (o scanOptions, err error) {
 }
 
 func (o *scanOptions) match(c *command.Call, s []byte) bool {
-	return o.pattern == nil || matches(c, s, o.pattern)
+	return o.pattern == nil || c.Match(s, o.pattern)
 }
 
 func scanReply(next uint64, items *command.Pack, err error) (command.Reply, error) {

@@ -59,7 +59,7 @@ func lcs(c *command.Call, args [][]byte) (command.Reply, error) {
 	if (len(a)+1)*(len(b)+1) > maxLCS {
 		return command.Reply{}, command.Errorf("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 	}
-	c.Work(len(a) * len(b) / stepsOfARow)
+	c.Work(len(a) * len(b) / keyspace.StepsOfARow)
 	table := fillLCS(a, b)
 	n := int64(table[len(table)-1])
 	if o.length {

@@ -237,6 +237,3 @@ func span(start, stop, n int64) (from, count int64, ok bool) {
 	}
 	return start, stop - start + 1, true
 }
-
-// stepsOfARow is how many steps of a tight loop take as long as a row does: keyspace.Tx.Work.
-const stepsOfARow = 64

@@ -140,7 +140,7 @@ func loadTargets(c *command.Call, i int, elements [][]byte, patterns ...[]byte) 
 
 // find is lookUp, until it has found too much.
 func (s *sorting) find(c *command.Call, pattern, element []byte) (value []byte, ok bool, err error) {
-	c.Work(1 + len(pattern)/stepsOfARow)
+	c.Work(1 + len(pattern)/keyspace.StepsOfARow)
 	value, ok = lookUp(c, pattern, element)
 	if s.found += len(value); s.found > maxAgainBytes {
 		err = errLookedUp

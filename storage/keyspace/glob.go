@@ -1,9 +1,27 @@
-package redis
+package keyspace
 
-// glob says whether s matches a pattern of KEYS and SCAN: ? and * , [a-c],
-// [^a], and \ before a character that stands for itself. It goes back to the
-// last star only, which is enough, and so takes at most len(s) times
-// len(pattern) steps, which it tells.
+// Match says whether s matches a pattern as KEYS, PSUBSCRIBE and ACL rules write them, byte by byte: ? and * , [a-c],
+// [^a], and \ before a character that stands for itself. It takes at most len(s) times len(pattern) steps, which the caller has to bound.
+func Match(s, pattern []byte) bool {
+	match, _ := glob(s, pattern)
+	return match
+}
+
+// Match is the function of that name within a command: its steps are Work. Patterns and names of the usual lengths take
+// far fewer than they might, so theirs are counted afterwards.
+func (t *Tx) Match(s, pattern []byte) bool {
+	const usual = 64 << 10
+	if steps := len(s) * len(pattern); steps > usual {
+		t.Work(steps / StepsOfARow)
+	}
+	match, steps := glob(s, pattern)
+	if steps >= StepsOfARow {
+		t.Work(steps / StepsOfARow)
+	}
+	return match
+}
+
+// glob goes back to the last star only, which is enough, and tells how many steps it has taken.
 func glob(s, pattern []byte) (match bool, steps int) {
 	starP, starS := -1, 0
 	i, p := 0, 0

@@ -34,14 +34,18 @@ func load(tx *keyspace.Tx, key string, o object) (bool, error) {
 	if !ofObject(key) {
 		return false, nil
 	}
-	found := false
+	fields := 0
 	err := tx.HEach([]byte(key), func(name, value []byte) bool {
-		found = true
+		fields++
+		if len(value) > 0 && (value[0] == '{' || value[0] == '[') {
+			decodes(tx, value)
+		}
 		both := string(name) + string(value) // one allocation
 		o.set(both[:len(name)], both[len(name):])
 		return true
 	})
-	return found, err
+	tx.Work(4 * fields) // they are one row, but each is copied and looked up
+	return fields > 0, err
 }
 
 // save writes what differs between the former fields of an object (nil: it is

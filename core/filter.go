@@ -47,11 +47,16 @@ func (f *sieve) matchesFields(tx *keyspace.Tx, v *Visitor) bool {
 		(f.Status == "" || v.Status == f.Status) &&
 		(f.Segment == "" || slices.Contains(v.Segments, f.Segment)) &&
 		(f.Campaign == "" || v.Campaign == f.Campaign) &&
-		(f.Page == "" || tx.Match([]byte(strings.ToLower(v.PageURL)), f.page)) &&
+		(f.Page == "" || f.matchesPage(tx, v.PageURL)) &&
 		(f.Country == "" || strings.EqualFold(v.Country, f.Country)) &&
 		(f.Language == "" || strings.EqualFold(v.Language, f.Language)) &&
 		(f.Name == "" || strings.Contains(strings.ToLower(v.Name), f.name)) &&
 		(f.Email == "" || strings.EqualFold(v.Email, f.Email))
+}
+
+func (f *sieve) matchesPage(tx *keyspace.Tx, url string) bool {
+	tx.Work(len(url) / 8) // to change the case of what is not ASCII is slow
+	return tx.Match([]byte(strings.ToLower(url)), f.page)
 }
 
 // whereIs gives the department and the agent that a visitor is with: of his

@@ -67,6 +67,7 @@ func GetOfflineMessage(tx *keyspace.Tx, site, id string) (m OfflineMessage, ok b
 	if err != nil || !ok {
 		return OfflineMessage{}, false, err
 	}
+	decodes(tx, value)
 	if err := json.Unmarshal(value, &m); err != nil {
 		return OfflineMessage{}, false, fmt.Errorf("reading offline message %s: %w", id, err)
 	}

@@ -30,14 +30,15 @@ type ChatFilter struct{ Status, Agent, Department, Visitor string }
 func ListChats(tx *keyspace.Tx, site string, f ChatFilter, cursor string, limit int) (chats []Chat, next string, err error) {
 	chats = []Chat{}
 	take := func(id string) (full bool, err error) {
-		c, ok, err := GetChat(tx, id)
-		if err != nil || !ok {
+		c, ok, err := loadChat(tx, id)
+		if err != nil || !ok || c.Site != site || !f.matches(&c) {
 			return false, err
 		}
-		if c.Site == site && f.matches(&c) {
-			chats = append(chats, c)
+		if c.Status == ChatWaiting { // only now: in a long queue it takes ten times as long as the rest
+			c.Position, err = position(tx, &c)
 		}
-		return len(chats) >= limit, nil
+		chats = append(chats, c)
+		return len(chats) >= limit, err
 	}
 	if f.Visitor != "" {
 		next, err = pageThrough(tx, keyVisitorChats(f.Visitor), cursor, take)

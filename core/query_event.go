@@ -24,12 +24,22 @@ func readEventsOf(tx *keyspace.Tx, site string, after int64, limit int, typ stri
 		if len(out) == limit {
 			return false
 		}
-		if e := readEvent(site, id, fields); typ == "" || e.Type == typ {
-			out = append(out, e)
+		if typ == "" || eventIs(fields, typ) {
+			out = append(out, readEvent(site, id, fields))
 		}
 		return true
 	})
 	return out, err
+}
+
+// eventIs says whether a stored event has a type.
+func eventIs(fields [][]byte, typ string) bool {
+	for i := 0; i+1 < len(fields); i += 2 {
+		if string(fields[i]) == "type" {
+			return string(fields[i+1]) == typ
+		}
+	}
+	return false
 }
 
 // LastEvent gives the number of a site's newest event, 0 before the first.

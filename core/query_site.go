@@ -30,7 +30,7 @@ func GetConfig(tx *keyspace.Tx, site, kind, id string) (doc ConfigDocument, ok b
 	if err != nil || !ok {
 		return ConfigDocument{}, false, err
 	}
-	return configDocument(id, value), true, nil
+	return configDocument(tx, id, value), true, nil
 }
 
 // SiteConfig reads all config objects of a kind in the order of their ids.
@@ -42,14 +42,15 @@ func SiteConfig(tx *keyspace.Tx, site, kind string) ([]ConfigDocument, error) {
 	}
 	var docs []ConfigDocument
 	err := tx.HEach([]byte(keyConfig(site, kind)), func(id, value []byte) bool {
-		docs = append(docs, configDocument(string(id), value))
+		docs = append(docs, configDocument(tx, string(id), value))
 		return true
 	})
 	sort.Slice(docs, func(i, j int) bool { return docs[i].ID < docs[j].ID })
 	return docs, err
 }
 
-func configDocument(id string, value []byte) ConfigDocument {
+func configDocument(tx *keyspace.Tx, id string, value []byte) ConfigDocument {
+	decodes(tx, value)
 	doc := ConfigDocument{Document: append([]byte(nil), value...)}
 	_ = json.Unmarshal(doc.Document, &doc)
 	doc.ID = id

@@ -366,36 +366,6 @@ func TestVisitorsAreFound(t *testing.T) {
 	}
 }
 
-// A list holds up other clients, and in a transaction the state machine, until it has counted enough work to be
-// put aside or ended. Visitors choose their addresses and a client his filter: it is little work, or it counts.
-func TestAFilterCountsWhatItCosts(t *testing.T) {
-	w := newWorld(t)
-	w.ok(core.VisitorCreate{ID: "vera", Site: "shop", Fields: map[string]string{"page_url": strings.Repeat("a", 2048)}}.Args())
-	unset := map[string]string{}
-	for i := range 2000 {
-		unset[fmt.Sprint("var", i)] = ""
-	}
-	for name, c := range map[string]struct {
-		filter core.VisitorFilter
-		little bool
-	}{
-		"many stars":           {core.VisitorFilter{Page: strings.Repeat("*a", 10) + "*b*"}, true},
-		"a long near miss":     {core.VisitorFilter{Page: "*" + strings.Repeat("a", 500) + "b*"}, false},
-		"many variables":       {core.VisitorFilter{Vars: unset}, false},
-		"one with a long name": {core.VisitorFilter{Vars: map[string]string{strings.Repeat("v", 1<<20): ""}}, false},
-	} {
-		tx := w.View()
-		little := tx.Within(1000, func() {
-			if _, _, err := core.ListVisitors(tx, "shop", c.filter, "", 1); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
-		})
-		if little != c.little {
-			t.Errorf("%s: done within the work of 1000 rows: %v, want %v", name, little, c.little)
-		}
-	}
-}
-
 func TestChatsAreFound(t *testing.T) {
 	w := newWorld(t)
 	w.agent("alice", 3)

@@ -5,6 +5,7 @@ package coretest
 
 import (
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -73,6 +74,16 @@ func (s *Store) Apply(args command.Args) command.Reply {
 		return command.Fail(failed)
 	}
 	return reply
+}
+
+// Spend carries a read out as a transaction that writes does, and tells what it has taken of the budget.
+func (s *Store) Spend(args command.Args) (reply command.Reply, spent keyspace.Cost) {
+	_ = s.State.Write(func(tx *keyspace.Tx) error { // which is taken back
+		all := keyspace.Cost{Memory: math.MaxInt64, Work: math.MaxInt64}
+		spent, _ = tx.Afford(all, func() { reply = s.run(s.table.Find(args[0]), tx, args) })
+		return errRefused
+	})
+	return reply, spent
 }
 
 var errRefused = errors.New("the command failed")

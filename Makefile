@@ -1,5 +1,7 @@
 # make            what there is to make
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK = go run golang.org/x/vuln/cmd/govulncheck@v1.10.0
+RELEASE_GO  = $(shell cat cmd/parlor/packaging/toolchain)
 RACED       = ./storage/... ./raftfsm/... ./node/... ./resp/... ./core/... ./api/... ./pipeline/... ./crowd/...
 LONG        = $(shell find . -name '*_test.go' | xargs awk -F '[^A-Za-z0-9_]' '/^func (Test|Fuzz)/ { test = $$2 } /long\.(Test|Rounds)|rapid\.Check/ { print test }' | sort -u | paste -s -d '|' -)
 export CGO_ENABLED ?= 0
@@ -12,6 +14,9 @@ build: ## ./parlor
 
 release: ## static binaries for amd64 and arm64, deb, rpm and checksums in ./dist
 	cmd/parlor/packaging/release.sh
+
+advisories: ## whether a release would call code with a known vulnerability (DB=file://… where Go's list cannot be reached)
+	GOTOOLCHAIN=$(RELEASE_GO) $(GOVULNCHECK) $(if $(DB),-db $(DB)) ./cmd/parlor
 
 demo: ## three nodes, a demo shop and two agents on this machine
 	go run ./cmd/parlor demo
@@ -139,5 +144,5 @@ properties: ## each property test again and again for SECONDS=60 (PACKAGES=./...
 fuzz: ## each fuzz target for a minute (PACKAGES=./...)
 	testdata/fuzz.sh $(or $(PACKAGES),./...)
 
-.PHONY: help build release demo test long check race shaken web golden logs differential mob redis-suite portable transcript bench figures properties fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
+.PHONY: help build release advisories demo test long check race shaken web golden logs differential mob redis-suite portable transcript bench figures properties fuzz powercut chaos simulation damage stalls bursts floods expiry cold large huge huge-group crowded slow-disks tight strangers large-keys mixed failover browsers
 .DEFAULT_GOAL := help

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # The nodes of a group need not have the same processor, nor be built with the same Go, but must come to the same state.
-# So the state machine's commands are carried out here, on an emulated arm64 and with the next version of Go, which the go
-# command fetches, and compared. Usage: portable.sh COMMANDS
+# So the state machine's commands are carried out here, on an emulated arm64 and with the Go of releases, which is the next one
+# after that of go.mod and which the go command fetches, and compared. Usage: portable.sh COMMANDS
 set -euo pipefail
 cd "$(dirname "$0")/.."
 commands=$1 out=$(mktemp -d)
 trap 'rm -r "$out"' EXIT
-next=go1.27.3
+next=$(cat cmd/parlor/packaging/toolchain)
 
 here() { go test -count=1 "$@"; }
 arm64() { GOARCH=arm64 here -exec qemu-aarch64 "$@"; }

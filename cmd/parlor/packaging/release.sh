@@ -7,10 +7,14 @@
 #                       name, so that packages of later commits upgrade those of earlier ones)
 #   SOURCE_DATE_EPOCH   the time that files in packages have (default: that of the commit)
 #
-# The same sources, version, time and Go release give the same bytes, wherever
-# they are built: paths, host names and clocks stay out.
+# The same sources, version and time give the same bytes, wherever they are
+# built: paths, host names and clocks stay out.
 set -eu
 cd "$(dirname "$0")/../../.."
+
+# Go's library is part of the program, with its flaws, so not whichever this machine has: the go command fetches this one.
+GOTOOLCHAIN=$(cat cmd/parlor/packaging/toolchain)
+export GOTOOLCHAIN
 
 # From 2.46 on it needs a module that the Go module proxy does not have.
 NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2

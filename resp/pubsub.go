@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -281,12 +282,30 @@ func (p *pubsub) deliver(kind audience, channel, message []byte, t *hearers) (re
 	if kind != byChannel {
 		return receivers
 	}
-	for pattern, who := range p.patternsFor(channel) {
-		if keyspace.Match(channel, []byte(pattern)) {
-			receivers += p.send(who, append([]command.Reply{command.BulkString("pmessage"), command.BulkString(pattern)}, text[1:]...), t)
-		}
+	for _, pattern := range p.matching(channel) {
+		receivers += p.send(p.byName[byPattern][pattern], append([]command.Reply{command.BulkString("pmessage"), command.BulkString(pattern)}, text[1:]...), t)
 	}
 	return receivers
+}
+
+// matching gives the patterns that match a channel. The caller holds mu for reading. Beyond fewSteps it is let go of
+// for the comparing, which clients can make take minutes: who subscribes would wait, and behind him all who publish.
+func (p *pubsub) matching(channel []byte) (found []string) {
+	var later []string
+	steps := 0
+	for pattern := range p.patternsFor(channel) {
+		if steps += len(pattern) * len(channel); steps > fewSteps {
+			later = append(later, pattern)
+		} else if keyspace.Match(channel, []byte(pattern)) {
+			found = append(found, pattern)
+		}
+	}
+	if later == nil {
+		return found
+	}
+	p.mu.RUnlock()
+	defer p.mu.RLock()
+	return append(found, slices.DeleteFunc(later, func(pattern string) bool { return !keyspace.Match(channel, []byte(pattern)) })...)
 }
 
 // send encodes a message once a protocol version and queues it for each.
@@ -348,14 +367,12 @@ func (p *pubsub) overSoftLimit(c *subscriber) bool {
 // match the pattern unless it is nil.
 func (p *pubsub) active(kind audience, pattern []byte) []string {
 	p.mu.RLock()
-	defer p.mu.RUnlock()
-	names := []string{}
-	for name := range p.byName[kind] {
-		if pattern == nil || keyspace.Match([]byte(name), pattern) {
-			names = append(names, name)
-		}
+	names := slices.Collect(maps.Keys(p.byName[kind]))
+	p.mu.RUnlock() // not held for the comparing: see matching
+	if pattern != nil {
+		names = slices.DeleteFunc(names, func(name string) bool { return !keyspace.Match([]byte(name), pattern) })
 	}
-	sort.Strings(names)
+	slices.Sort(names)
 	return names
 }
 

@@ -1,11 +1,13 @@
 package resp
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -364,4 +366,41 @@ func TestMessagesOfAPipelineComeTogether(t *testing.T) {
 		}
 	}
 	speaker.want("+OK", "CLIENT", "UNPAUSE")
+}
+
+// A long name that nearly matches a long pattern, again and again, takes long. Who subscribes does not wait for that.
+func TestNobodyWaitsForPatternsThatTakeLong(t *testing.T) {
+	srv := startServer(t, Config{}, newFakeStore()) // by itself: the stacks are those of all tests
+	name, pattern := strings.Repeat("a", 8000), "*"+strings.Repeat("a", 400)
+	listener, c := dial(t, srv.Addr()), dial(t, srv.Addr())
+	for _, end := range []string{"b", "c", "d"} {
+		listener.do("SUBSCRIBE", name+end)
+		listener.do("PSUBSCRIBE", pattern+end)
+	}
+	stacks := make([]byte, 1<<20)
+	comparing := func() bool { return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("keyspace.glob(")) }
+	for what, compare := range map[string]func(){
+		"PUBLISH":         func() { srv.pubsub.deliver(byChannel, []byte(name), nil, &hearers{}) },
+		"PUBSUB CHANNELS": func() { srv.pubsub.active(byChannel, []byte(pattern+"z")) },
+	} {
+		for seen := false; !seen; {
+			var once sync.WaitGroup
+			var done atomic.Bool
+			once.Go(func() { compare(); done.Store(true) })
+			for !seen && !done.Load() {
+				if comparing() {
+					free := srv.pubsub.free()
+					if seen = comparing(); seen && !free {
+						t.Errorf("who subscribes has to wait while %s compares", what)
+					}
+				}
+			}
+			once.Wait()
+		}
+	}
+	c.want(`["`+name+`c"]`, "PUBSUB", "CHANNELS", pattern+"c")
+	c.want(":1", "PUBLISH", "x"+name+"d", "m")
+	if got := listener.read(); got != `["pmessage" "`+pattern+`d" "x`+name+`d" "m"]` {
+		t.Errorf("the listener got %.40s…", got)
+	}
 }

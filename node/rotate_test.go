@@ -194,7 +194,8 @@ func TestAMachineWithAWrongClockStaysInTheGroup(t *testing.T) {
 
 func TestTheAuthorityIsReplacedWhileEverybodyWrites(t *testing.T) {
 	t.Parallel()
-	g := form(t, 3, nil)
+	// The last write waits for an election among four, with new handshakes: on a busy machine that takes several rounds.
+	g := form(t, 3, func(o *Options) { o.Timing.Propose = inVain })
 	first := g.certs(g.members[0]).Authorities[0].Fingerprint
 	stop := g.writing()
 	must(t, g.members[g.follower()].RotateCA(t.Context(), RotateOptions{}))

@@ -15,10 +15,16 @@ func GetChat(tx *keyspace.Tx, id string) (c Chat, ok bool, err error) {
 	if c, ok, err = loadChat(tx, id); err != nil || !ok {
 		return Chat{}, false, err
 	}
-	if c.Status == ChatWaiting {
-		c.Position, err = position(tx, &c)
-	}
+	err = fillPosition(tx, &c)
 	return c, true, err
+}
+
+// fillPosition gives a chat that waits its Position. In a long queue that takes ten times as long as to load it.
+func fillPosition(tx *keyspace.Tx, c *Chat) (err error) {
+	if c.Status == ChatWaiting {
+		c.Position, err = position(tx, c)
+	}
+	return err
 }
 
 // ChatFilter narrows ListChats; an empty field does not.
@@ -34,9 +40,7 @@ func ListChats(tx *keyspace.Tx, site string, f ChatFilter, cursor string, limit 
 		if err != nil || !ok || c.Site != site || !f.matches(&c) {
 			return false, err
 		}
-		if c.Status == ChatWaiting { // only now: in a long queue it takes ten times as long as the rest
-			c.Position, err = position(tx, &c)
-		}
+		err = fillPosition(tx, &c)
 		chats = append(chats, c)
 		return len(chats) >= limit, err
 	}

@@ -467,6 +467,25 @@ func TestTransactionIsBounded(t *testing.T) {
 	c.want("nil", "GET", "k")
 }
 
+// The state machine would carry out any number of the chat's writes, for however long. Other commands it can end.
+func TestATransactionHasFewOfTheChatsWrites(t *testing.T) {
+	c := dial(t, startServer(t, Config{}, newFakeStore(domainSpecs()...)).Addr())
+	fill := func(site string) {
+		c.want("+OK", "MULTI")
+		for range maxDomainWrites {
+			c.want("+QUEUED", "VISITOR.CREATE", "vera", site)
+		}
+		c.want("+QUEUED", "SET", "site", site)
+	}
+	fill("shop")
+	c.do("EXEC")
+	fill("bank")
+	c.want("-"+errManyDomain.Error(), "VISITOR.CREATE", "vera", "bank")
+	c.want("-"+errExecAbort.Error(), "EXEC")
+	c.want(`"shop"`, "GET", "site")
+	c.want(`"shop"`, "HGET", "visitor:vera", "site")
+}
+
 // A client asks for much in one pipeline: it is sent large replies before the next
 // are made, so that they are never in memory together.
 func TestLargeRepliesOfAPipelineAreNotHeld(t *testing.T) {

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,13 @@ var (
 	errExecAlone    = command.Errorf("ERR", "EXEC without MULTI")
 	errDiscardAlone = command.Errorf("ERR", "DISCARD without MULTI")
 	errExecAbort    = command.Errorf("EXECABORT", "Transaction discarded because of previous errors.")
+	errManyDomain   = command.Errorf("LIMIT", fmt.Sprintf("a transaction may have %d of the chat's writes, nothing of this one will be carried out: "+
+		"send them in a pipeline, or in several transactions", maxDomainWrites))
 )
+
+// maxDomainWrites is how many of the domain's writes a transaction may have. The state machine never ends these for
+// their time, and some take milliseconds; so many are in a log entry of a pipeline, too.
+const maxDomainWrites = 1024
 
 // execAborted is the answer to an EXEC that is refused for a reason of its own.
 func execAborted(reason error) error {
@@ -30,6 +37,7 @@ type transaction struct {
 	spoilt  bool // a command was refused: EXEC must refuse too
 	queue   []item
 	bytes   int // that the arguments in queue take
+	domain  int // writes of the domain in queue
 	watches []command.Watch
 	known   map[watchedKey]uint64 // revisions of what watches holds
 	keys    int                   // bytes that both take, roughly
@@ -124,16 +132,29 @@ func (s *session) queue(e *entry, args [][]byte) {
 	size := wire.SizeOf(args)
 	s.tx.bytes += size
 	s.guard.queued(size)
-	cfg := &s.server.config
-	if s.tx.bytes > cfg.QueuedBytes || len(s.tx.queue) >= cfg.QueuedCommands {
+	if e.spec.Is(command.Module | command.Write) {
+		s.tx.domain++
+	}
+	if err := s.tx.excess(&s.server.config); err != nil {
 		s.tx.queue = nil
-		s.reject(e, errBusyTx)
+		s.reject(e, err)
 		return
 	}
 	s.tx.queue = append(s.tx.queue, item{entry: e, args: args})
 	s.queued.Store(int32(len(s.tx.queue)))
 	s.weighTx()
 	s.run.answer(command.Simple("QUEUED"))
+}
+
+// excess says why the command that was counted last has no room in the queue, or nil.
+func (t *transaction) excess(cfg *Config) error {
+	switch {
+	case t.bytes > cfg.QueuedBytes || len(t.queue) >= cfg.QueuedCommands:
+		return errBusyTx
+	case t.domain > maxDomainWrites:
+		return errManyDomain
+	}
+	return nil
 }
 
 // watch notes at which revision the keys are, as the group knows them. If the group cannot be asked, that is

@@ -201,7 +201,7 @@ func (x *run) item(it *Item) error {
 		f.cfg.TooMuch(&it.Request, why, x.purse.worked())
 	}
 	if mine {
-		result.Err, result.Work = x.purse.refusal, x.purse.worked()
+		result.Err, result.Work, result.FreeWork = x.purse.refusal, x.purse.worked(), x.purse.free
 		result.Request, result.Changed, result.Looked, result.Took = it.Seq, x.batch.Mark() != before, x.looked, x.stop()
 		f.done = append(f.done, outcome{it.Boot, it.Seq, result})
 	}

@@ -54,6 +54,7 @@ func (a *account) refuse(final error) error {
 type purse struct {
 	memory, work account // of writes: the same on every node
 	reading      account // the work of reads, which only the node of their client carries out
+	free         int64   // the work of the request that runs which is in no account
 	refusal      error   // why the request that runs is not done; nil as long as its writes could be afforded
 }
 
@@ -67,7 +68,7 @@ func (p *purse) open() {
 	m.open(min(m.budget+2*(m.budget/budgetPart)-m.spent, smallCost))
 	p.work.open(p.work.budget / writesPart)
 	p.reading.open(p.reading.budget / readsPart)
-	p.refusal = nil
+	p.free, p.refusal = 0, nil
 }
 
 // final is the refusal of a request that is too much by itself; nil if it is done, or refused for its neighbours.
@@ -95,7 +96,9 @@ func (p *purse) pay(tx *keyspace.Tx, free bool, fn func()) {
 	if most.Memory > 0 {
 		var spent keyspace.Cost
 		spent, lack = tx.Afford(most, fn)
-		if p.memory.spent += spent.Memory; !free {
+		if p.memory.spent += spent.Memory; free {
+			p.free += spent.Work
+		} else {
 			p.work.spent += spent.Work
 		}
 	}

@@ -149,6 +149,19 @@ func TestAnEntryWorksOnlySoLong(t *testing.T) {
 	}
 }
 
+// Who has asked needs to know, to send no more of them at a time than others can wait for.
+func TestTheWorkOfTheChatsWritesIsToldApart(t *testing.T) {
+	const elements = 10_000
+	m, search := newMember(t, alice), cmd("T.SEARCH", "list")
+	m.apply(entry(1, request(alice, 1, 1, cmd(slices.Concat([]string{"RPUSH", "list"}, make([]string, elements))...))))
+	m.apply(entry(2, request(alice, 1, 2, search, search), request(alice, 1, 3, search)))
+	for seq, searches := range map[uint64]int64{1: 0, 2: 2, 3: 1} {
+		if got := m.results[resultKey(1, seq)].FreeWork; got/elements != searches {
+			t.Errorf("a request with %d searches has %d of free work", searches, got)
+		}
+	}
+}
+
 func TestWatchedKeysAreWorkToo(t *testing.T) {
 	m := newMember(t, alice)
 	m.apply(entry(1, request(alice, 1, 1, cmd("SET", "long", strings.Repeat("v", 1<<20)))))

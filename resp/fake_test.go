@@ -178,10 +178,13 @@ func (f *fakeStore) propose(reqs []command.Request) []command.Result {
 			for len(selects) > 0 && selects[0].Before == k {
 				db, selects = selects[0].DB, selects[1:]
 			}
-			if f.work != nil {
+			spec := f.table.Find(args[0])
+			if f.work != nil && spec.Is(command.Module) {
+				results[i].FreeWork += f.work(args)
+			} else if f.work != nil {
 				results[i].Work += f.work(args)
 			}
-			tx.Select(f.table.Find(args[0]).Database(db))
+			tx.Select(spec.Database(db))
 			results[i].Replies = append(results[i].Replies, f.apply(tx, op, args))
 			op++
 		}

@@ -19,12 +19,16 @@ const (
 )
 
 // laborious says whether a command is. What is long only for the elements that it removes is not: they had to be written.
+// Any write of the domain may be: many read all rules of a site, or all agents of a department.
 func laborious(spec *command.Spec) bool {
 	switch spec.Name {
 	case "LREM", "LINSERT", "ZREMRANGEBYRANK", "ZREMRANGEBYLEX", "PFMERGE":
 		return true
 	}
-	return spec.Is(command.Copies) || !spec.Is(command.Write) && (!spec.Is(command.Fast) || spec.Is(command.Walks))
+	if spec.Is(command.Write) {
+		return spec.Is(command.Copies) || spec.Is(command.Module)
+	}
+	return !spec.Is(command.Fast) || spec.Is(command.Walks)
 }
 
 // eachLaborious calls fn with those of the items that are. Reads count in transactions that write: others go into the log

@@ -11,7 +11,7 @@ import (
 
 // storeWithLongKey is one in which a command on the key "long" is so much work.
 func storeWithLongKey(work int64) *fakeStore {
-	store := newFakeStore()
+	store := newFakeStore(domainSpecs()...)
 	store.work = func(args command.Args) int64 {
 		if string(args[1]) == "long" {
 			return work
@@ -56,6 +56,21 @@ func TestAPipelineOfLaboriousWritesGoesInTurns(t *testing.T) {
 	}
 }
 
+// The chat's writes have no budget, so nothing else keeps a pipeline of them from holding everybody up.
+func TestTheChatsWritesGoInTurnsWhereTheyAreMuchWork(t *testing.T) {
+	t.Parallel()
+	const times, each = 60, 5
+	store := storeWithLongKey(fullTurn / each)
+	srv := startServer(t, Config{}, store)
+	c := dial(t, srv.Addr())
+	if parts := partsOf(t, store, c, times, "VISITOR.CREATE", "long", "shop"); slices.Max(parts) != each {
+		t.Errorf("they go in parts of %v", parts)
+	}
+	partsOf(t, store, c, times, "VISITOR.CREATE", "short", "shop")
+	takeTurn(srv)
+	c.want("+OK", "VISITOR.CREATE", "short", "shop")
+}
+
 // laboriousWays each count n up once, behind or with something that takes long.
 func laboriousWays() map[string]string {
 	search, count := frame("LREM", "long", "1", "a"), frame("INCR", "n")
@@ -65,6 +80,7 @@ func laboriousWays() map[string]string {
 		"a transaction":           multi(search),
 		"a watched one":           frame("WATCH", "long") + multi(search),
 		"a read in a transaction": multi(frame("LPOS", "long", "a")),
+		"a write of the chat":     frame("WATCH", "long") + multi(frame("VISITOR.CREATE", "long", "shop")),
 	}
 }
 

@@ -272,7 +272,7 @@ func (r *run) take(items []item, results []command.Result) {
 			r.s.server.stats.looked(res.Looked)
 			took = res.Took / time.Duration(max(1, len(res.Replies)))
 		}
-		if it.work = res.Work; it.tx != nil {
+		if it.work = res.Work + res.FreeWork; it.tx != nil {
 			it.reply, it.took = it.tx.take(res), res.Took
 			continue
 		}

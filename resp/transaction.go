@@ -390,7 +390,7 @@ func (s *session) execWrites(tx *transaction) command.Reply {
 		s.server.noteCommit(time.Since(sent))
 		s.noteOwn(results)
 		s.server.settle(results)
-		res, exec[0].work = results[0], results[0].Work
+		res, exec[0].work = results[0], results[0].Work+results[0].FreeWork
 		remembered(res.Index)
 		s.run.learnLabour(exec)
 	})

@@ -77,6 +77,8 @@ type Result struct {
 	Took time.Duration
 	// Work is what it has counted there, as keyspace.Cost.AllWork; also if it was refused.
 	Work int64
+	// FreeWork is that of the domain's writes, which no budget bounds. It is not in Work, and may differ between programs.
+	FreeWork int64
 	// Looked is how many keys its reads have found, and how many not.
 	Looked keyspace.Tally
 	// Err is set if there is no outcome to report: see the Err… values.

@@ -55,6 +55,12 @@ func prepared(s command.Spec, prepare func([][]byte) ([][]byte, error)) command.
 	return s
 }
 
+// costly is prepared for what hashes passwords or compiles rules.
+func costly(s command.Spec, prepare func([][]byte) ([][]byte, error)) command.Spec {
+	s.Flags |= command.Costly
+	return prepared(s, prepare)
+}
+
 // internal is a command that nodes propose and clients may not.
 func internal(s command.Spec) command.Spec {
 	s.Flags |= command.Internal

@@ -34,6 +34,9 @@ func TestDocumentationNamesEveryCommand(t *testing.T) {
 		if want := map[bool]string{true: "write", false: "read"}[s.Is(command.Write)]; s.Categories[0] != want {
 			t.Errorf("%s is in categories %v", s.Name, s.Categories)
 		}
+		if slices.ContainsFunc(s.Args, func(a command.Arg) bool { return a.Token == "PASSWORD" }) && !s.Is(command.Costly) {
+			t.Errorf("%s hashes passwords, and is not costly", s.Name)
+		}
 	}
 	for name := range documented {
 		t.Errorf("docs/commands.md names %s, which does not exist", name)

@@ -26,7 +26,7 @@ const (
 )
 
 // gate bounds the bytes of long commands, from when they begin to come in until they are answered. A
-// transaction is one command to it (passage.go). Others bound replies (exit.go), work (laborious.go) and what the Store is given (bulk.go).
+// transaction is one command to it (passage.go). Others bound replies (exit.go), work (laborious.go), costly preparations (prepare.go) and what the Store is given (bulk.go).
 // Any goroutine may call it.
 //
 // Those who wait get the same share of bytes each, so that a command of 100 KB does not stand behind a hundred of

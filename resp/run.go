@@ -90,7 +90,7 @@ func (r *run) add(e *entry, args [][]byte) {
 	}
 	write := e.writes(args)
 	if write && e.spec.Prepare != nil {
-		prepared, err := e.spec.Prepare(args)
+		prepared, err := r.s.prepare(e.spec, args)
 		if err != nil {
 			r.s.reject(e, err)
 			return

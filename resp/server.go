@@ -38,6 +38,7 @@ type Server struct {
 	exit       *gate        // of replies
 	labour     *gate        // of work for the state machine
 	longKeys   *longKeys    // for which that is claimed
+	preparing  *gate        // of commands whose Prepare is costly
 	bulk       *gate        // of what the Store is given
 	bulkDone   atomic.Int64 // by the stopwatch, when some was carried out last
 	crowd      crowdScale
@@ -124,7 +125,7 @@ func NewOn(ln net.Listener, config Config, store Store, log *slog.Logger) *Serve
 	s.batches.limit, s.turnstiles = &s.live.clientMemory, newTurnstiles()
 	s.gate, s.exit = newGate(config.LongBytes, 1, &s.stats), newGate(0, exitPeriods, &s.stats)
 	s.labour, s.bulk = newGate(labourWidth, 1, &s.stats), newGate(bulkWidth, 1, &s.stats)
-	s.longKeys = newLongKeys()
+	s.longKeys, s.preparing = newLongKeys(), newGate(preparersFor(runtime.GOMAXPROCS(0)), 1, &s.stats)
 	s.endTold = func() { s.told.end(s.flusher) }
 	s.lanes, s.longestStep = s.newLanes(loopsFor(runtime.GOMAXPROCS(0))), longestStep
 	s.lastID.Store(firstClientID())

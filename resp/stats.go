@@ -12,7 +12,7 @@ import (
 type Stats struct {
 	Clients        atomic.Int64 // connected now
 	Blocked        atomic.Int64 // waiting in a blocking command now
-	HeldBack       atomic.Int64 // waiting now until their long command is read, there is room for their replies, or it is the turn of their laborious writes or bulk
+	HeldBack       atomic.Int64 // waiting now until their long command is read, there is room for their replies, or it is the turn of their costly or laborious writes or bulk
 	Accepted       atomic.Int64 // connections
 	Refused        atomic.Int64 // connections, for want of room or of a password
 	Killed         atomic.Int64 // connections, by CLIENT KILL

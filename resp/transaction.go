@@ -331,25 +331,14 @@ func (s *session) execLocal(it *item) command.Reply {
 	return reply
 }
 
-// compose makes one request of the transaction. A command that Prepare
-// rejects is answered with its error and left out, as one that fails in the
-// state machine does not stop the others.
+// compose makes one request of the transaction, without what prepareQueue has rejected.
 func (t *transaction) compose() {
 	req := command.Request{Watches: t.watches}
 	var sent []*item
 	for i := range t.queue {
 		it := &t.queue[i]
-		if it.entry.local != nil {
+		if it.entry.local != nil || it.entry.spec.Prepare != nil && it.reply.Kind == command.KindError {
 			continue
-		}
-		args := it.args
-		if it.entry.spec.Prepare != nil {
-			prepared, err := it.entry.spec.Prepare(args)
-			if err != nil {
-				it.reply = command.Fail(err)
-				continue
-			}
-			args = prepared
 		}
 		switch {
 		case len(req.Commands) == 0:
@@ -357,7 +346,7 @@ func (t *transaction) compose() {
 		case it.db != sent[len(sent)-1].db:
 			req.Selects = append(req.Selects, command.Select{Before: len(req.Commands), DB: it.db})
 		}
-		req.Commands = append(req.Commands, args)
+		req.Commands = append(req.Commands, it.args)
 		sent = append(sent, it)
 	}
 	t.request, t.sent = req, sent
@@ -379,6 +368,9 @@ func (t *transaction) take(res command.Result) command.Reply {
 
 // execWrites proposes the transaction by itself.
 func (s *session) execWrites(tx *transaction) command.Reply {
+	if err := s.prepareQueue(tx.queue); err != nil {
+		return command.Fail(err)
+	}
 	if tx.compose(); len(tx.sent) == 0 {
 		return tx.replies()
 	}

@@ -79,6 +79,10 @@ func tightLoads() []tightLoad {
 			return append(args, last...)
 		}
 	}
+	message := func(int) []string { return []string{"CHAT.SEND", "c", "FROM", "visitor", "vera", "TEXT", mb[:16<<10]} }
+	route := func(i int) []string {
+		return []string{"SITE.SET", "shop", "routes", fmt.Sprint("r", i), routeWith(5, "is", "gold")}
+	}
 	const gigabit = 125_000_000
 	always := func(args ...string) func(_, _ int) []string { return func(_, _ int) []string { return args } }
 	search := always("LREM", "source", "1", "absent")
@@ -221,7 +225,43 @@ func tightLoads() []tightLoad {
 			before: deafFollowers(5000, "CONFIG SET notify-keyspace-events EA", "SUBSCRIBE __keyevent@0__:set")},
 		{name: "keys of 1 KB beside caches that do not read", clients: 50, pipeline: 16, before: deafFollowers(1000, "HELLO 3", "CLIENT TRACKING ON BCAST"),
 			command: func(client, i int) []string { return []string{"SET", fmt.Sprint(client, i%100, mb[:1<<10]), "v"} }},
+		{name: "the chat's passwords from a crowd", clients: 300, pipeline: 1, before: shopWith(0, nil), command: always("AGENT.UPDATE", "ann", "PASSWORD", "long enough")},
+		{name: "the chat's rules from a crowd", clients: 1000, pipeline: 1, before: shopWith(0, nil), command: always("SITE.SET", "shop", "routes", "r", routeWith(100, "regex", "[a-z]{300}"))},
+		{name: "the chat's searches among 200 rules", clients: 1, pipeline: 2000, before: shopWith(200, route), command: func(_, i int) []string {
+			return [][]string{{"AGENT.CREATE", "bob", "shop"}, {"AGENT.REMOVE", "bob"}}[i%2]
+		}},
+		{name: "the chat's transcripts of 16 MB", clients: 300, pipeline: 1, command: always("CHAT.MESSAGES", "c", "LIMIT", "1000"), before: shopWith(1000, message)},
+		{name: "the chat's visitors of 64 MB", clients: 300, pipeline: 1, command: always("VISITOR.LIST", "shop", "COUNT", "1000"), before: shopWith(1000, func(i int) []string {
+			return []string{"VISITOR.CREATE", fmt.Sprint("v", i), "shop", "explain", `{"a":"` + mb[:65_000] + `"}`}
+		})},
 	}
+}
+
+// shopWith makes a site in which ann has the chat c, and sends n commands more.
+func shopWith(n int, command func(i int) []string) func(*testing.T, *rawClient) {
+	return func(t *testing.T, c *rawClient) {
+		do := func(args ...string) {
+			c.send(args...)
+			if r := c.flush(t, 1)[0]; r[0] == '-' {
+				t.Fatalf("%s: %s", args[0], r)
+			}
+		}
+		do("SITE.CREATE", "shop")
+		do("DEPARTMENT.CREATE", "sales", "shop")
+		do("AGENT.CREATE", "ann", "shop", "DEPARTMENTS", "sales")
+		do("AGENT.STATUS", "ann", "online")
+		do("VISITOR.CREATE", "vera", "shop")
+		do("CHAT.REQUEST", "vera", "c", "DEPARTMENT", "sales")
+		for i := range n {
+			do(command(i)...)
+		}
+	}
+}
+
+// routeWith is a route to ann with so many conditions.
+func routeWith(conditions int, op, value string) string {
+	all := slices.Repeat([]string{fmt.Sprintf(`{"field":"var.plan","op":%q,"value":%q}`, op, value)}, conditions)
+	return `{"when":{"any":[` + strings.Join(all, ",") + `]},"to":{"department":"sales","agent":"ann"}}`
 }
 
 // deafReaders has 500 clients ask for the source 500 times each, where a client is connected.

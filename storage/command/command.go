@@ -23,6 +23,7 @@ const (
 	Walks                     // passes over elements, although Redis calls it Fast
 	WhenFull                  // a write that is carried out while there is too little room: it makes some, or the group needs it
 	Copies                    // a write that makes a key of others: its arguments do not say how much that is
+	Costly                    // its Prepare may take megabytes and milliseconds
 )
 
 // Spec describes a command: all that is known about it in one place.

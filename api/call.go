@@ -40,8 +40,9 @@ type call struct {
 	agent   *core.Agent    // forAgent, forAdmin: as of when all of the request had come
 	session string         // SHA-256 of the agent's token, in hex
 
-	body  []byte // empty: there is none
-	index uint64 // highest log index at which the call changed something
+	body   []byte // empty: there is none
+	index  uint64 // highest log index at which the call changed something
+	paging bool   // it has the turn of answers.page
 }
 
 // site is that of the agent or the visitor who calls.
@@ -67,12 +68,14 @@ const (
 func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) error) {
 	c, err := s.gate(ctx, e)
 	if err == nil {
+		defer s.answers.endTurn(c)
 		err = s.withBody(ctx, e, c, fn)
 	}
 	if err != nil {
 		writeProblem(ctx, s.problemOf(ctx, err))
 	}
 	if c != nil {
+		s.countAnswer(ctx, c)
 		c.writeIndex(ctx)
 	}
 }

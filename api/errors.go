@@ -20,12 +20,15 @@ type Problem struct {
 	Status int           `json:"status" doc:"The HTTP status"`
 	Code   string        `json:"code" doc:"Stable: programs branch on it"`
 	Detail string        `json:"detail" doc:"What is wrong and what to do"`
-	Errors []ProblemItem `json:"errors,omitempty" doc:"One for each thing that is wrong with the request"`
+	Errors []ProblemItem `json:"errors,omitempty" doc:"One for each thing that is wrong with the request, 50 at most"`
 
 	RequestID string `json:"request_id,omitempty" doc:"As in X-Request-Id: the request is found in the server's log under it"`
 
 	retryAfter time.Duration
 }
+
+// maxItems is how many a Problem has: a body can have thousands of mistakes, each shorter than what is said of it.
+const maxItems = 50
 
 // ProblemItem is one thing that is wrong with a request.
 type ProblemItem struct {
@@ -141,7 +144,7 @@ func problem(code, detail string, items ...ProblemItem) *Problem {
 		Status: status,
 		Code:   code,
 		Detail: detail,
-		Errors: items,
+		Errors: items[:min(len(items), maxItems)],
 	}
 }
 
@@ -219,7 +222,7 @@ func fromHuma(e *huma.ErrorModel) *Problem {
 	if e.Status == http.StatusUnsupportedMediaType {
 		p.Detail = "bodies are JSON: send Content-Type: application/json"
 	}
-	for _, d := range e.Errors {
+	for _, d := range e.Errors[:min(len(e.Errors), maxItems)] {
 		if d == nil {
 			continue
 		}

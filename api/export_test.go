@@ -23,6 +23,30 @@ func (s *Server) Sockets() int { return s.sockets.count() }
 // Polls gives the number of long-polls that wait.
 func (s *Server) Polls() int { return int(s.polls.Load()) }
 
+// Bytes of a visitor's portion, of the events that a feed holds at most, and of the budget of long answers.
+const (
+	VisitorPortion = visitorPortion
+	RingBytes      = ringBytes
+	LongAnswers    = longAnswers
+)
+
+// InRing gives the bytes of a site's events that are in memory.
+func (s *Server) InRing(site string) (bytes int) {
+	f := s.hub.feed(site)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, fr := range f.ring {
+		if fr != nil {
+			bytes += len(fr.body)
+		}
+	}
+	return bytes
+}
+
+// InAnswers gives how much of that budget is taken, and TakeOfAnswers takes some for good.
+func (s *Server) InAnswers() int64      { return s.answers.taken.Load() }
+func (s *Server) TakeOfAnswers(n int64) { s.answers.taken.Add(n) }
+
 // LongBodies is the budget of long bodies, in bytes.
 const LongBodies = longBodies
 

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"errors"
 	"sync"
 	"time"
 
@@ -10,11 +12,14 @@ import (
 
 const (
 	// ringSize is how many recent events of a site are held in memory, ready
-	// encoded.
-	ringSize = 2048
-	// readAtOnce is how many events are read in one View.
-	readAtOnce = 128
+	// encoded, and ringBytes how long they may be together.
+	ringSize  = 2048
+	ringBytes = 16 << 20
+	// maxGap is how many events a client may be behind.
+	maxGap = 2000
 )
+
+var errGap = errors.New("the events that were missed are too many, or are not kept")
 
 // feed is the tail of one site's event stream.
 type feed struct {
@@ -27,12 +32,16 @@ type feed struct {
 	// refreshing is held while events are read from the state, so that they
 	// are handed out once and in order. It is taken before mu.
 	refreshing sync.Mutex
+	// fetching is held while a visitor's events are read and encoded for him alone. Thousands who did so
+	// side by side would keep raft's goroutines from the processors.
+	fetching sync.Mutex
 
 	mu       sync.Mutex
 	at       position
 	loaded   bool
 	ring     [ringSize]*frame // event seq at seq % ringSize
 	first    int64            // oldest seq in ring; at.seq+1: none
+	held     int              // bytes in ring
 	visitors map[string]map[*receiver]bool
 	agents   map[*receiver]bool
 }
@@ -61,7 +70,7 @@ func (f *feed) refresh() error {
 				return err
 			}
 			if loaded && now.epoch == known.epoch && now.seq > known.seq {
-				events, err = readEvents(tx, f.site, known.seq)
+				events, _, err = readEvents(tx, f.site, known.seq, readBytes, func(*core.Event) bool { return true })
 			}
 			return err
 		})
@@ -76,10 +85,6 @@ func (f *feed) refresh() error {
 			if now.seq > known.seq { // trimmed away before we saw them
 				f.restart(now)
 			}
-			return nil
-		}
-		if events[0].Seq != known.seq+1 {
-			f.restart(now)
 			return nil
 		}
 		if err := f.heed(events); err != nil {
@@ -99,11 +104,11 @@ func (f *feed) restart(at position) {
 	defer f.mu.Unlock()
 	was := f.loaded
 	f.at, f.first, f.loaded = at, at.seq+1, true
-	f.ring = [ringSize]*frame{}
+	f.ring, f.held = [ringSize]*frame{}, 0
 	if !was {
 		return
 	}
-	f.each(func(r *receiver) { r.overflow() })
+	f.each(func(r *receiver) { r.giveUp() })
 }
 
 // hand puts events into the ring and before the receivers.
@@ -115,24 +120,30 @@ func (f *feed) hand(events []core.Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, fr := range frames {
-		f.at.seq = fr.event.Seq
-		f.ring[f.at.seq%ringSize] = fr
-		if f.at.seq-f.first >= ringSize {
-			f.first = f.at.seq - ringSize + 1
-		}
+		f.keep(fr)
 		f.deliver(fr)
 	}
+}
+
+// keep puts the next event into the ring, in the place of as many old ones as it takes. mu is held.
+func (f *feed) keep(fr *frame) {
+	f.at.seq, f.held = fr.event.Seq, f.held+len(fr.body)
+	for ; f.first < f.at.seq && (f.at.seq-f.first >= ringSize || f.held > ringBytes); f.first++ {
+		f.held -= len(f.ring[f.first%ringSize].body)
+		f.ring[f.first%ringSize] = nil
+	}
+	f.ring[f.at.seq%ringSize] = fr
 }
 
 // deliver puts one event before those who may see it. mu is held.
 func (f *feed) deliver(fr *frame) {
 	for r := range f.visitors[fr.event.Visitor] {
-		if r.sees(fr) {
+		if r.sees(fr.event) {
 			r.push(fr)
 		}
 	}
 	for r := range f.agents {
-		if r.sees(fr) {
+		if r.sees(fr.event) {
 			r.push(fr)
 		}
 	}
@@ -169,54 +180,72 @@ func (f *feed) behind(p position) bool {
 	return !f.at.reaches(p)
 }
 
-// between gives the events in (from, to]; ok false: not all of them are kept.
-func (f *feed) between(from, to int64) (frames []*frame, ok bool, err error) {
-	if from == to {
-		return nil, true, nil
+// between gives a portion of what a receiver sees in (from, to], and up to where that is all; or errGap.
+func (f *feed) between(r *receiver, from position, to int64) (frames []*frame, upTo int64, err error) {
+	switch {
+	case from.seq == to:
+		return nil, to, nil
+	case to-from.seq > maxGap:
+		return nil, 0, errGap
 	}
-	if frames, ok := f.fromRing(from, to); ok {
-		return frames, true, nil
+	if frames, upTo, ok := f.fromRing(r, from.seq, to); ok {
+		return frames, upTo, nil
 	}
-	for next := from; next < to; {
-		var events []core.Event
-		err := f.node.View(func(tx *keyspace.Tx) (err error) {
-			events, err = readEvents(tx, f.site, next)
-			return err
-		})
-		if err != nil {
-			return nil, false, err
-		}
-		if len(events) == 0 || events[0].Seq != next+1 {
-			return nil, false, nil
-		}
-		for i := range events {
-			next = events[i].Seq
-			if next > to {
-				break
-			}
-			frames = append(frames, newFrame(&events[i]))
-		}
-	}
-	return frames, true, nil
+	return f.fromStream(r, from, to)
 }
 
-func (f *feed) fromRing(from, to int64) ([]*frame, bool) {
+func (f *feed) fromRing(r *receiver, from, to int64) (frames []*frame, upTo int64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if from+1 < f.first || to > f.at.seq {
-		return nil, false
+		return nil, 0, false
 	}
-	frames := make([]*frame, 0, to-from)
+	var got frameList
 	for seq := from + 1; seq <= to; seq++ {
-		frames = append(frames, f.ring[seq%ringSize])
+		if fr := f.ring[seq%ringSize]; r.sees(fr.event) && !got.addWithin(fr, r.portion) {
+			return got.frames, seq - 1, true
+		}
 	}
-	return frames, true
+	return got.frames, to, true
 }
 
-// add registers a receiver and gives the position after which he gets frames.
-func (f *feed) add(r *receiver) position {
+func (f *feed) fromStream(r *receiver, from position, to int64) (frames []*frame, upTo int64, err error) {
+	if r.visitor != "" {
+		f.fetching.Lock()
+		defer f.fetching.Unlock()
+	}
+	var got frameList
+	wanted := func(e *core.Event) bool { return e.Seq <= to && r.sees(e) }
+	for seq := from.seq; seq < to; {
+		var events []core.Event
+		before := seq
+		err := f.node.View(func(tx *keyspace.Tx) (err error) {
+			if epoch, err := core.Epoch(tx); err != nil || epoch != from.epoch {
+				return err
+			}
+			events, seq, err = readEvents(tx, f.site, seq, r.portion-got.bytes, wanted)
+			return err
+		})
+		if err != nil || seq == before {
+			return nil, 0, cmp.Or(err, errGap)
+		}
+		for i := range events {
+			if !got.addWithin(newFrame(&events[i]), r.portion) {
+				return got.frames, events[i].Seq - 1, nil
+			}
+		}
+	}
+	return got.frames, to, nil
+}
+
+// add registers a receiver who has all events up to some position; nil: he begins now. If that is none of
+// this stream he does so, too, and ok is false.
+func (f *feed) add(r *receiver, from *position) (at position, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if ok = from == nil || f.at.reaches(*from); ok && from != nil {
+		r.given, r.missed = from.seq, f.at.seq
+	}
 	if r.visitor != "" {
 		if f.visitors[r.visitor] == nil {
 			f.visitors[r.visitor] = map[*receiver]bool{}
@@ -225,7 +254,7 @@ func (f *feed) add(r *receiver) position {
 	} else {
 		f.agents[r] = true
 	}
-	return f.at
+	return f.at, ok
 }
 
 func (f *feed) remove(r *receiver) {
@@ -256,91 +285,4 @@ func (f *feed) each(fn func(r *receiver)) {
 	for r := range f.agents {
 		fn(r)
 	}
-}
-
-// receiver is one client that listens: a socket, or a long-poll while it
-// waits. Either visitor or agent is set. The fields below feed are guarded by
-// feed.mu.
-type receiver struct {
-	site    string
-	visitor string
-	agent   string
-	admin   bool
-	session string        // SHA-256 of the agent's token, in hex
-	notify  chan struct{} // capacity 1: there is something to take
-
-	feed    *feed
-	limit   int
-	pending []*frame
-	over    bool // he was too slow, the stream began anew, or his role changed
-	gone    bool // he may not listen any more
-}
-
-func newVisitorReceiver(site, visitor string) *receiver {
-	return &receiver{site: site, visitor: visitor, notify: make(chan struct{}, 1)}
-}
-
-func newAgentReceiver(site, agent string, admin bool, session string) *receiver {
-	return &receiver{site: site, agent: agent, admin: admin, session: session, notify: make(chan struct{}, 1)}
-}
-
-// push adds a frame. feed.mu is held.
-func (r *receiver) push(fr *frame) {
-	if r.over || r.gone {
-		return
-	}
-	if len(r.pending) >= r.limit {
-		r.overflow()
-		return
-	}
-	r.pending = append(r.pending, fr)
-	r.ring()
-}
-
-// offer adds a frame that may be lost. feed.mu is held.
-func (r *receiver) offer(fr *frame) {
-	if len(r.pending) < r.limit {
-		r.push(fr)
-	}
-}
-
-// overflow gives up on a receiver. feed.mu is held.
-func (r *receiver) overflow() {
-	r.over, r.pending = true, nil
-	r.ring()
-}
-
-func (r *receiver) ring() {
-	select {
-	case r.notify <- struct{}{}:
-	default:
-	}
-}
-
-// take gives the frames that wait, and the position that the receiver has
-// with them; ok false: he has to begin anew.
-func (r *receiver) take() (frames []*frame, at position, ok bool) {
-	r.feed.mu.Lock()
-	defer r.feed.mu.Unlock()
-	frames, r.pending = r.pending, nil
-	return frames, r.feed.at, !r.over
-}
-
-// visible gives those of the frames that the receiver may see.
-func (r *receiver) visible(frames []*frame) []*frame {
-	var out []*frame
-	for _, fr := range frames {
-		if r.sees(fr) {
-			out = append(out, fr)
-		}
-	}
-	return out
-}
-
-// sees says whether the receiver may see an event (docs/events.md).
-func (r *receiver) sees(fr *frame) bool {
-	if r.visitor != "" {
-		return fr.event.ForVisitor(r.visitor)
-	}
-	return fr.event.ForAgent(r.agent, r.admin)
 }

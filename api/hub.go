@@ -12,10 +12,9 @@ import (
 // hub follows the event streams of the sites that somebody listens to, and
 // hands each event to the receivers that may see it. See DESIGN.md.
 type hub struct {
-	node  Node
-	log   *slog.Logger
-	now   func() time.Time
-	queue int // frames a receiver may have waiting
+	node Node
+	log  *slog.Logger
+	now  func() time.Time
 
 	mu    sync.Mutex
 	feeds map[string]*feed
@@ -31,9 +30,9 @@ type hub struct {
 // clients come back within a moment.
 const feedIdle = time.Minute
 
-func newHub(node Node, log *slog.Logger, now func() time.Time, queue int) *hub {
+func newHub(node Node, log *slog.Logger, now func() time.Time) *hub {
 	return &hub{
-		node: node, log: log, now: now, queue: queue,
+		node: node, log: log, now: now,
 		feeds: map[string]*feed{},
 		dirty: map[string]bool{},
 		wake:  make(chan struct{}, 1),
@@ -143,52 +142,32 @@ type position struct {
 // reaches says whether all that had happened at another position has happened at this one.
 func (p position) reaches(other position) bool { return p.epoch == other.epoch && p.seq >= other.seq }
 
-// opening is what a receiver begins with.
-type opening struct {
-	at     position // everything up to here is in frames or not for him
-	reset  bool
-	frames []*frame
-}
-
 // catchUpWait is how long a client with a position that this node has not
 // reached waits for the node.
 const catchUpWait = 3 * time.Second
 
-// maxGap is how many events a client may be behind.
-const maxGap = 2000
-
-// join registers a receiver and gives what he has missed since his last
+// join registers a receiver and gives the first portion of what he has missed since his last
 // position; nil: he begins now. leave must follow.
-func (h *hub) join(ctx context.Context, r *receiver, from *position) (opening, error) {
+func (h *hub) join(ctx context.Context, r *receiver, from *position) (delivery, error) {
 	f := h.feed(r.site)
-	r.feed, r.limit = f, h.queue
+	r.feed = f
 	if err := f.refresh(); err != nil {
-		return opening{}, err
+		return delivery{}, err
 	}
 	if from != nil && f.behind(*from) {
 		if err := h.catchUp(ctx, f); err != nil {
-			return opening{}, err
+			return delivery{}, err
 		}
 	}
-	at := f.add(r)
+	at, ok := f.add(r, from)
 	// His session may have ended between the gate and here, unheard.
 	if err := f.review(func(other *receiver) bool { return other == r }); err != nil {
-		return opening{}, err
+		return delivery{}, err
 	}
-	if err := r.dismissed(); err != nil {
-		return opening{}, err
+	if !ok {
+		return delivery{at: at, reset: true}, r.dismissed()
 	}
-	if from == nil {
-		return opening{at: at}, nil
-	}
-	if from.epoch != at.epoch || from.seq > at.seq || at.seq-from.seq > maxGap {
-		return opening{at: at, reset: true}, nil
-	}
-	frames, ok, err := f.between(from.seq, at.seq)
-	if err != nil || !ok {
-		return opening{at: at, reset: true}, err
-	}
-	return opening{at: at, frames: r.visible(frames)}, nil
+	return r.take()
 }
 
 // catchUp waits a moment for the rest of the group's log: the client has seen

@@ -50,7 +50,7 @@ func (f *feed) review(which func(r *receiver) bool) error {
 		case !ok:
 			r.dismiss()
 		case (session.Agent.Role == core.RoleAdmin) != r.admin:
-			r.overflow()
+			r.giveUp()
 		}
 		f.mu.Unlock()
 	}
@@ -68,7 +68,7 @@ func (f *feed) dismissVisitor(visitor string) {
 
 // dismiss ends a receiver: he may not listen any more. feed.mu is held.
 func (r *receiver) dismiss() {
-	r.gone, r.pending = true, nil
+	r.gone, r.pending = true, frameList{}
 	r.ring()
 }
 
@@ -80,6 +80,11 @@ func (r *receiver) dismissed() error {
 	}
 	r.feed.mu.Lock()
 	defer r.feed.mu.Unlock()
+	return r.dismissal()
+}
+
+// dismissal is dismissed while feed.mu is held.
+func (r *receiver) dismissal() error {
 	switch {
 	case !r.gone:
 		return nil

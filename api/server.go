@@ -41,9 +41,6 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// Limits are the rates; nil: DefaultLimits. A zero Rate in them is none.
 	Limits *Limits
-	// Queue is how many frames a receiver may have waiting before he is told
-	// to begin anew; 0: 1 024.
-	Queue int
 	// Ready says at once what is missing before /readyz may say yes; nil:
 	// nothing. What it says nothing of, /readyz asks the node.
 	Ready func() error
@@ -86,6 +83,7 @@ type Server struct {
 	unlogged atomic.Int64  // failures, since the last that was logged
 	hashing  chan struct{} // a slot for each password check that may run at once
 	bodies   bodies
+	answers  answers
 	scrape   scrape
 
 	listenMu  sync.Mutex
@@ -108,7 +106,6 @@ const (
 	proposeWait = 10 * time.Second
 	// hashesAtOnce bounds the memory that checking passwords takes (19 MiB each).
 	hashesAtOnce = 4
-	defaultQueue = 1024
 )
 
 // New makes a Server and starts what it does by itself. Shutdown must follow.
@@ -125,9 +122,6 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	if cfg.Queue <= 0 {
-		cfg.Queue = defaultQueue
-	}
 	if cfg.Hosts == nil {
 		cfg.Hosts = func() []string { return nil }
 	}
@@ -141,7 +135,7 @@ func New(cfg Config) (*Server, error) {
 			address: newLimiter(limits.Address), visitor: newLimiter(limits.Visitor), agent: newLimiter(limits.Agent),
 			login: newLimiter(limits.Login), loginFrom: newLimiter(limits.LoginFrom),
 		},
-		hub:      newHub(cfg.Node, cfg.Log, cfg.Now, cfg.Queue),
+		hub:      newHub(cfg.Node, cfg.Log, cfg.Now),
 		sockets:  newSocketRegistry(),
 		sites:    newSiteConfigs(),
 		upgrader: newUpgrader(),

@@ -121,13 +121,8 @@ func (k *socket) serve() {
 	defer leave()
 	defer s.hub.leave(k.r)
 	start, err := s.hub.join(s.base, k.r, k.from)
-	if k.r.dismissed() != nil {
-		k.say(closing{closeUnauthorized, "unauthorized"})
-		return
-	}
 	if err != nil {
-		s.problemFor(k.call.id, "opening a socket", err) // for the log
-		k.say(closing{closeGoingAway, "going-away"})
+		k.fail(err)
 		return
 	}
 	var writer sync.WaitGroup
@@ -148,15 +143,25 @@ func (k *socket) say(why closing) {
 	_ = k.conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(why.code, why.reason), time.Now().Add(writeWait))
 }
 
+// fail sends the close frame for an error of the receiver.
+func (k *socket) fail(err error) {
+	if k.r.dismissed() != nil {
+		k.say(closing{closeUnauthorized, "unauthorized"})
+		return
+	}
+	k.server.problemFor(k.call.id, "reading events for a socket", err) // for the log
+	k.say(closing{closeGoingAway, "going-away"})
+}
+
 // write sends what there is to send until the socket ends. When it leaves,
 // the reader has a moment to read the client's own close frame: closing at
 // once could throw away what was written last.
-func (k *socket) write(start opening) {
+func (k *socket) write(start delivery) {
 	defer func() {
 		close(k.left)
 		_ = k.conn.SetReadDeadline(time.Now().Add(closeWait))
 	}()
-	if !k.send(appendFrames(nil, start.at, start.reset, start.frames)) {
+	if !k.send(start.encode()) {
 		return
 	}
 	ping := time.NewTicker(pingEvery)
@@ -195,25 +200,30 @@ func (k *socket) beat() bool {
 	return k.pass(true)
 }
 
-// pass sends the frames that wait; always: even if there are none.
+// pass sends the next portion of frames; always: even if there are none.
 func (k *socket) pass(always bool) bool {
-	if k.r.dismissed() != nil {
-		k.say(closing{closeUnauthorized, "unauthorized"})
+	got, err := k.r.take()
+	switch {
+	case err != nil:
+		k.fail(err)
 		return false
-	}
-	frames, at, ok := k.r.take()
-	if !ok {
+	case got.reset:
 		k.say(closing{closeResync, "resync"})
 		return false
-	}
-	if len(frames) == 0 && !always {
+	case len(got.frames) == 0 && !always:
 		return true
 	}
-	return k.send(appendFrames(nil, at, false, frames))
+	return k.send(got.encode())
 }
 
 // send writes one message.
 func (k *socket) send(body []byte) bool {
+	counted, ok := k.server.answers.take(len(body), k.call)
+	if !ok { // the client gets it where he comes in next
+		k.say(closing{closeGoingAway, "going-away"})
+		return false
+	}
+	defer k.server.answers.release(counted)
 	if err := k.conn.SetWriteDeadline(time.Now().Add(writeWait)); err != nil {
 		return false
 	}
@@ -332,9 +342,10 @@ func (k *socket) handle(body []byte) []byte {
 	return k.refuse(m.ClientID, invalid("op", "must be send, typing or ping"))
 }
 
+// refuse makes a nack. It is short whatever the client has sent: some wait for one who does not read.
 func (k *socket) refuse(clientID string, err error) []byte {
 	p := k.server.problemFor(k.call.id, "socket", err)
-	return encode(map[string]nack{"nack": {ClientID: clientID, Code: p.Code, Message: p.Detail}})
+	return encode(map[string]nack{"nack": {ClientID: clip(clientID, 512), Code: p.Code, Message: clip(p.Detail, 512)}})
 }
 
 func (k *socket) sendMessage(m clientMessage) (core.Sent, error) {

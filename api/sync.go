@@ -49,7 +49,7 @@ func (s *Server) sync(ctx *fasthttp.RequestCtx, c *call) error {
 	}
 	leave := s.presence.enter(c)
 	defer leave()
-	at, reset, frames, err := s.poll(c.receiver(), from, wait)
+	got, err := s.poll(c.receiver(), from, wait)
 	if err != nil {
 		return err
 	}
@@ -58,16 +58,16 @@ func (s *Server) sync(ctx *fasthttp.RequestCtx, c *call) error {
 	}
 	ctx.SetContentType("application/json")
 	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	ctx.SetBody(appendFrames(nil, at, reset, frames))
+	ctx.Response.SetBodyRaw(got.encode())
 	return nil
 }
 
 // poll waits until there is something for the receiver, for at most wait.
-func (s *Server) poll(r *receiver, from *position, wait time.Duration) (at position, reset bool, frames []*frame, err error) {
+func (s *Server) poll(r *receiver, from *position, wait time.Duration) (delivery, error) {
 	defer s.hub.leave(r)
 	start, err := s.hub.join(s.base, r, from)
 	if err != nil || start.reset || len(start.frames) > 0 || wait <= 0 {
-		return start.at, start.reset, start.frames, err
+		return start, err
 	}
 	s.polls.Add(1)
 	defer s.polls.Add(-1)
@@ -78,11 +78,7 @@ func (s *Server) poll(r *receiver, from *position, wait time.Duration) (at posit
 	case <-timer.C:
 	case <-s.drain.begun():
 	}
-	if err := r.dismissed(); err != nil {
-		return at, false, nil, err
-	}
-	frames, at, ok := r.take()
-	return at, !ok, frames, nil
+	return r.take()
 }
 
 // goingAway refuses a client that is to use another node.

@@ -3,13 +3,11 @@ package api_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"strings"
 	"testing"
 
-	"github.com/parlorchat/parlor/api"
 	"github.com/parlorchat/parlor/core"
 	"github.com/parlorchat/parlor/storage/command"
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -95,11 +93,11 @@ func TestReset(t *testing.T) {
 		commands = append(commands, core.ChatSend{Chat: chat.ID, From: core.Party{Type: core.FromAgent, ID: "alice"}, Text: fmt.Sprint(i)}.Args())
 	}
 	w.run(commands...)
-	if got := visitor.poll("/v1/visitor/sync", page.Epoch, page.Seq, 20); !got.Reset {
-		t.Errorf("2 100 events behind: %d frames and no reset", len(got.Frames))
-	} else if next := visitor.poll("/v1/visitor/sync", got.Epoch, got.Seq-1999, 20); next.Reset || len(next.Frames) != 1999 {
-		t.Errorf("1 999 events behind: %d frames, reset %v", len(next.Frames), next.Reset)
+	got := visitor.poll("/v1/visitor/sync", page.Epoch, page.Seq, 20)
+	if !got.Reset {
+		t.Fatalf("2 100 events behind: %d frames and no reset", len(got.Frames))
 	}
+	wantNumbered(t, 2100-1999, 2100, visitor.polls(got.Epoch, got.Seq-1999))
 }
 
 // TestAStateFromElsewhere: after a restore from a backup everybody begins
@@ -365,41 +363,6 @@ func TestSocketsNeedAToken(t *testing.T) {
 	if got := phone.conn.Subprotocol(); got != "parlor.v1" {
 		t.Fatalf("subprotocol %q", got)
 	}
-}
-
-// TestASlowClient is told to begin anew instead of missing something.
-func TestASlowClient(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1, func(c *api.Config) { c.Queue = 8 })
-	alice := w.online("alice")
-	visitor, _ := w.stranger().visit("https://shop.example/")
-	_, chat, _ := visitor.request("Vera")
-	conn, _, err := visitor.dialRaw("/v1/visitor/socket", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if err := conn.NetConn().(*net.TCPConn).SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := conn.ReadMessage(); err != nil {
-		t.Fatal(err)
-	}
-	// He reads no more. The network takes some megabytes, then the queue
-	// fills.
-	text := strings.Repeat("x", 16_000)
-	for range 30 {
-		var commands [][][]byte
-		for range 32 {
-			commands = append(commands, core.ChatSend{Chat: chat.ID, From: core.Party{Type: core.FromAgent, ID: "alice"}, Text: text}.Args())
-		}
-		w.run(commands...)
-	}
-	// Now he reads again: all up to a point, and then that he is too far behind.
-	c := &client{t: t, conn: conn, messages: make(chan frames, 4096), ended: make(chan error, 1)}
-	go c.read()
-	c.closedWith(4000)
-	alice.do("GET", "/v1/chats/"+chat.ID, nil).ok()
 }
 
 // TestPresence: who is connected is told to the group at once.

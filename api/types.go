@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -113,7 +112,7 @@ type typingInput struct {
 // chatState is a chat with its messages.
 type chatState struct {
 	Chat     Nullable[Chat] `json:"chat"`
-	Messages []core.Message `json:"messages"`
+	Messages []core.Message `json:"messages" doc:"May be fewer than were asked for: there are more up to the chat's last_seq"`
 	Place
 }
 
@@ -133,7 +132,7 @@ type Nullable[T any] struct{ Value *T }
 func orNull[T any](v *T) Nullable[T] { return Nullable[T]{v} }
 
 // MarshalJSON writes the object or null.
-func (n Nullable[T]) MarshalJSON() ([]byte, error) { return json.Marshal(n.Value) }
+func (n Nullable[T]) MarshalJSON() ([]byte, error) { return encode(n.Value), nil }
 
 // Schema says so in the OpenAPI document.
 func (n Nullable[T]) Schema(r huma.Registry) *huma.Schema {

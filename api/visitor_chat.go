@@ -231,14 +231,17 @@ type AfterSeq struct {
 }
 
 func (s *Server) visitorChat(ctx context.Context, c *call, in *AfterSeq) (*reply[chatState], error) {
-	return s.stateOf(ctx, c, func(*Chat) (int64, int) { return in.After, in.Limit })
+	if _, err := s.presentChat(ctx, c); err != nil { // which catches up if he is not known here
+		return nil, err
+	}
+	return s.stateOf(c, core.MessagePage{After: in.After, Limit: in.Limit})
 }
 
-// stateOf reads a visitor's present or last chat, with the messages after
-// some seq, at most so many: as page says when it has seen the chat.
-func (s *Server) stateOf(ctx context.Context, c *call, page func(*Chat) (after int64, limit int)) (*reply[chatState], error) {
+// stateOf reads a visitor's present or last chat, with a page of its messages that is as long as there is room for.
+func (s *Server) stateOf(c *call, page core.MessagePage) (*reply[chatState], error) {
+	page.Bytes = s.answers.page(c)
 	out := chatState{Messages: []core.Message{}}
-	found, err := s.look(ctx, func(tx *keyspace.Tx) (bool, error) {
+	found, err := s.read(func(tx *keyspace.Tx) (bool, error) {
 		v, ok, err := core.GetVisitor(tx, c.visitor.Visitor)
 		if err != nil || !ok {
 			return false, err
@@ -253,8 +256,7 @@ func (s *Server) stateOf(ctx context.Context, c *call, page func(*Chat) (after i
 			return true, err
 		}
 		out.Chat = orNull(chat)
-		after, limit := page(chat)
-		out.Messages, err = core.ChatMessages(tx, chat.ID, after, limit)
+		out.Messages, err = core.ChatMessagesWithin(tx, chat.ID, page)
 		return true, err
 	})
 	if err != nil {
@@ -299,9 +301,7 @@ func (s *Server) endVisitorChat(ctx context.Context, c *call, in *endInput) (*re
 			return nil, err
 		}
 	}
-	return s.stateOf(ctx, c, func(chat *Chat) (int64, int) {
-		return max(in.After, chat.LastSeq-core.MaxPage), core.MaxPage
-	})
+	return s.stateOf(c, core.MessagePage{After: in.After, Limit: core.MaxPage, Last: true})
 }
 
 // presentChat gives the id of a visitor's ongoing chat, "" if he has none.

@@ -1,6 +1,9 @@
 package core
 
 import (
+	"math"
+	"slices"
+
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -64,14 +67,37 @@ func (f *ChatFilter) matches(c *Chat) bool {
 // ChatMessages reads up to limit messages with numbers above after, oldest
 // first.
 func ChatMessages(tx *keyspace.Tx, chat string, after int64, limit int) ([]Message, error) {
+	return ChatMessagesWithin(tx, chat, MessagePage{After: after, Limit: limit, Bytes: math.MaxInt})
+}
+
+// MessagePage says which of a chat's messages are wanted.
+type MessagePage struct {
+	After int64 // only those with a seq above it
+	Limit int   // so many at most
+	Bytes int   // and so long, roughly as in JSON, unless it is one
+	Last  bool  // of more, the newest; else the oldest
+}
+
+// messageFrame is about how many bytes of a message's JSON are not its fields' values.
+const messageFrame = 120
+
+// ChatMessagesWithin reads a page of a chat's messages, oldest first.
+func ChatMessagesWithin(tx *keyspace.Tx, chat string, p MessagePage) ([]Message, error) {
 	out := []Message{}
-	err := tx.XEach([]byte(keyChatMessages(chat)), seqID(max(after, 0)+1), lastID, false, func(id keyspace.StreamID, fields [][]byte) bool {
-		if len(out) == limit {
+	err := tx.XEach([]byte(keyChatMessages(chat)), seqID(max(p.After, 0)+1), lastID, p.Last, func(id keyspace.StreamID, fields [][]byte) bool {
+		p.Bytes -= messageFrame
+		for i := 1; i < len(fields); i += 2 {
+			p.Bytes -= len(fields[i])
+		}
+		if len(out) == p.Limit || p.Bytes < 0 && len(out) > 0 {
 			return false
 		}
 		out = append(out, readMessage(id, fields))
 		return true
 	})
+	if p.Last {
+		slices.Reverse(out)
+	}
 	return out, err
 }
 

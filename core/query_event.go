@@ -32,6 +32,14 @@ func readEventsOf(tx *keyspace.Tx, site string, after int64, limit int, typ stri
 	return out, err
 }
 
+// EachEvent calls fn with the events that ReadEvents would give, until it says false. Their Data is not a copy: fn
+// must neither change it nor keep it.
+func EachEvent(tx *keyspace.Tx, site string, after int64, fn func(Event) bool) error {
+	return tx.XEach([]byte(keyEvents(site)), seqID(max(after, 0)+1), lastID, false, func(id keyspace.StreamID, fields [][]byte) bool {
+		return fn(peekEvent(site, id, fields))
+	})
+}
+
 // eventIs says whether a stored event has a type.
 func eventIs(fields [][]byte, typ string) bool {
 	for i := 0; i+1 < len(fields); i += 2 {
@@ -133,24 +141,31 @@ func SetupSHA256(tx *keyspace.Tx) (string, error) {
 }
 
 func readEvent(site string, id keyspace.StreamID, fields [][]byte) Event {
+	e := peekEvent(site, id, fields)
+	e.Data = slices.Clone(e.Data)
+	return e
+}
+
+// peekEvent is readEvent whose Data is a part of fields.
+func peekEvent(site string, id keyspace.StreamID, fields [][]byte) Event {
 	e := Event{Seq: int64(id.Ms), Site: site}
 	for i := 0; i+1 < len(fields); i += 2 {
-		value := string(fields[i+1])
+		value := fields[i+1]
 		switch string(fields[i]) {
 		case "type":
-			e.Type = value
+			e.Type = string(value)
 		case "at":
-			e.At = unNum(value)
+			e.At = unNum(string(value))
 		case "visitor":
-			e.Visitor = value
+			e.Visitor = string(value)
 		case "chat":
-			e.Chat = value
+			e.Chat = string(value)
 		case "agent":
-			e.Agent = value
+			e.Agent = string(value)
 		case "department":
-			e.Department = value
+			e.Department = string(value)
 		case "data":
-			e.Data = json.RawMessage(value)
+			e.Data = value
 		}
 	}
 	return e

@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -30,6 +31,7 @@ type frontDoor int
 
 const (
 	atHTTP frontDoor = iota
+	inChat           // likewise, and the visitor has written much
 	atHTTPS
 	atRESP
 )
@@ -46,29 +48,77 @@ type strangers struct {
 // visit is a stranger's connection, on which nothing was said yet when it is given to him first.
 type visit struct {
 	net.Conn
-	in    *bufio.Reader
-	token string // of a visitor
+	in *bufio.Reader
+	guest
+}
+
+// guest is a visitor whom all strangers pass for, as his first page view has answered.
+type guest struct {
+	Token   string
+	Visitor struct{ ID string }
+	Epoch   string
+	Seq     int64
+}
+
+// get is his request for something, from that page view on. more are lines of its head.
+func (g guest) get(path, more string) string {
+	return fmt.Sprintf("GET %s?epoch=%s&since=%d HTTP/1.1\r\nHost: parlor\r\nAuthorization: Bearer %s\r\n%s\r\n", path, g.Epoch, g.Seq, g.Token, more)
+}
+
+// send is his request with a body.
+func (g guest) send(line, body string) string {
+	return strings.Replace(request(line, len(body)), "\r\n", "\r\nAuthorization: Bearer "+g.Token+"\r\n", 1) + body
+}
+
+// writeMuch gives him a chat with a thousand messages that are 32 KB each in JSON.
+func (g guest) writeMuch(t *testing.T, admin *rawClient) {
+	admin.send("CHAT.CREATE", "long", g.Visitor.ID, "DEPARTMENT", "sales")
+	for range 1000 {
+		admin.send("CHAT.SEND", "long", "FROM", "visitor", g.Visitor.ID, "TEXT", strings.Repeat(`"`, 16<<10))
+	}
+	for _, r := range admin.flush(t, 1001) {
+		if r[0] == '-' {
+			t.Fatalf("writing a long chat: %s", r)
+		}
+	}
 }
 
 const (
 	pageView     = `{"site":"demo","url":"https://shop.example/"`
 	respPassword = "what they do not know"
+	upgrade      = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
 )
 
 func crowdsOfStrangers() []strangers {
+	answered := func(v *visit, times int) bool {
+		var err error
+		for i := 0; i < times && err == nil; i++ {
+			var answer *http.Response
+			if answer, err = http.ReadResponse(v.in, nil); err == nil {
+				_, err = io.Copy(io.Discard, answer.Body)
+			}
+		}
+		return err == nil
+	}
 	ask := func(times int, line, body string) func(*visit) bool {
 		requests := []byte(strings.Repeat(request(line, len(body))+body, times))
 		return func(v *visit) bool {
 			_, err := v.Write(requests)
-			for i := 0; i < times && err == nil; i++ {
-				var answer *http.Response
-				if answer, err = http.ReadResponse(v.in, nil); err == nil {
-					_, err = io.Copy(io.Discard, answer.Body)
-				}
-			}
+			return err == nil && answered(v, times)
+		}
+	}
+	deaf := func(times int, request func(v *visit) string) func(*visit) bool {
+		return func(v *visit) bool {
+			_ = v.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
+			_, err := io.WriteString(v, strings.Repeat(request(v), times))
 			return err == nil
 		}
 	}
+	unknownFields := `{"prechat":{"name":"x"`
+	for i := range 6000 {
+		unknownFields += fmt.Sprintf(`,"%d":""`, i)
+	}
+	unknownFields += "}}"
 	hello := clientHello()
 	greet := func(v *visit) bool {
 		below := v.Conn.(*tls.Conn).NetConn()
@@ -100,16 +150,32 @@ func crowdsOfStrangers() []strangers {
 		{"pipelines of 100 requests", 5000, atHTTP, ask(100, "GET /livez", "")},
 		{"metrics", 5000, atHTTP, ask(1, "GET /metrics", "")},
 		{"page views of 60 KB", 5000, atHTTP, ask(1, "POST /v1/visitor/page", pageView+`,"x":[`+strings.Repeat("1,", 30_000)+"1]}")},
-		{"answers that are not read", 18_000, atHTTP, func(v *visit) bool {
-			_ = v.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
-			_, err := io.WriteString(v, strings.Repeat(request("GET /v1/openapi.json", 0), 1000))
-			return err == nil
+		{"answers that are not read", 18_000, atHTTP, deaf(1000, func(*visit) string { return request("GET /v1/openapi.json", 0) })},
+		{"long chats", 5000, inChat, func(v *visit) bool {
+			_, err := io.WriteString(v, strings.Repeat(v.get("/v1/visitor/chat", ""), 10))
+			return err == nil && answered(v, 10)
+		}},
+		{"long chats that are not read", 18_000, inChat, deaf(100, func(v *visit) string { return v.get("/v1/visitor/chat", "") })},
+		{"long events that are not read", 18_000, inChat, deaf(100, func(v *visit) string { return v.get("/v1/visitor/sync", "") })},
+		{"long events that are not read, on sockets", 18_000, inChat, func(v *visit) bool {
+			open := deaf(1, func(v *visit) string { return v.get("/v1/visitor/socket", upgrade) })(v)
+			for open {
+				time.Sleep(time.Second)
+				_, err := io.WriteString(v, "\x8a\x80\x00\x00\x00\x00") // a pong
+				open = err == nil
+			}
+			return false
+		}},
+		{"long problems that are not read", 5000, atHTTP, deaf(1, func(v *visit) string { return v.send("POST /v1/visitor/chat", unknownFields) })},
+		{"variables of 600 KB", 4, atHTTP, func(v *visit) bool {
+			_, err := io.WriteString(v, v.get("/v1/visitor/sync", "")+v.send("PUT /v1/visitor/variables",
+				fmt.Sprintf(`{"v%d":"%d%s"}`, rand.IntN(100), rand.Int(), strings.Repeat(`\u0001`, 1000))))
+			return err == nil && answered(v, 2)
 		}},
 		{"bodies that do not end", 18_000, atHTTP, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
 		{"bodies that do not end, over TLS", 18_000, atHTTPS, stall(func(*visit) string { return request("POST /v1/visitor/page", 64_000) })},
 		{"messages of sockets that do not end", 18_000, atHTTP, stall(func(v *visit) string {
-			return "GET /v1/visitor/socket HTTP/1.1\r\nHost: parlor\r\nAuthorization: Bearer " + v.token + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
-				"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n\x81\xfe\xff\xff\x00\x00\x00\x00" // a text of 65 535 bytes
+			return v.get("/v1/visitor/socket", upgrade) + "\x81\xfe\xff\xff\x00\x00\x00\x00" // a text of 65 535 bytes
 		})},
 	}
 }
@@ -150,7 +216,7 @@ func (g *localGroup) turnToHTTPS(t *testing.T) {
 		}
 	}
 	for _, m := range g.members {
-		eventually(t, "a page view over HTTPS", func() bool { return strangers{at: atHTTPS}.becomeVisitor(t.Context(), m.http) != "" })
+		eventually(t, "a page view over HTTPS", func() bool { return strangers{at: atHTTPS}.becomeVisitor(t.Context(), m.http).Token != "" })
 	}
 }
 
@@ -182,26 +248,29 @@ func TestStrangers(t *testing.T) {
 			defer admin.close()
 			admin.send("ACL", "SETUSER", "default", "resetpass", ">"+respPassword)
 			admin.flush(t, 1)
-			addr, token := leader.http, crowd.becomeVisitor(t.Context(), leader.http)
-			if token == "" {
+			addr, guest := leader.http, crowd.becomeVisitor(t.Context(), leader.http)
+			if guest.Token == "" {
 				t.Fatal("a page view before the crowd has failed")
 			}
-			if crowd.at == atRESP {
+			switch crowd.at {
+			case atRESP:
 				addr = leader.resp
+			case inChat:
+				guest.writeMuch(t, admin)
 			}
 			memory, sockets, term := watchMemory(t, leader), watchSockets(t, addr), termOf(t, leader)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second)
 			defer cancel()
 			var beside sync.WaitGroup
 			beside.Go(func() { writeApart(t, leader) })
-			done := crowd.run(ctx, addr, token)
+			done := crowd.run(ctx, addr, guest)
 			beside.Wait()
 			t.Logf("done %d times; at most %d MB at the leader and %d in its sockets", done, memory.most()>>20, sockets.Load()>>20)
 			if memory.most()+sockets.Load() > 1<<30 {
 				t.Error("the leader took more than 1 GB of memory")
 			}
 			mustNotBeDeposed(t, leader, term)
-			eventually(t, "a page view after the crowd has gone", func() bool { return crowd.becomeVisitor(t.Context(), leader.http) != "" })
+			eventually(t, "a page view after the crowd has gone", func() bool { return crowd.becomeVisitor(t.Context(), leader.http).Token != "" })
 		})
 	}
 }
@@ -217,14 +286,14 @@ func writeApart(t *testing.T, at *member) {
 }
 
 // run says how often the strangers have done what they do.
-func (s strangers) run(ctx context.Context, addr, token string) int64 {
+func (s strangers) run(ctx context.Context, addr string, as guest) int64 {
 	var all sync.WaitGroup
 	var done atomic.Int64
 	for range s.clients {
 		all.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(time.Second) {
 				s.come(ctx, addr, func(v *visit) {
-					for v.token = token; s.do(v); {
+					for v.guest = as; s.do(v); {
 						done.Add(1)
 					}
 					done.Add(1)
@@ -253,14 +322,13 @@ func (s strangers) come(ctx context.Context, addr string, fn func(*visit)) {
 	fn(v)
 }
 
-// becomeVisitor gives a token; empty: there was none.
-func (s strangers) becomeVisitor(ctx context.Context, addr string) string {
-	var page struct{ Token string }
+// becomeVisitor gives one without a token if it has failed.
+func (s strangers) becomeVisitor(ctx context.Context, addr string) (page guest) {
 	s.come(ctx, addr, func(v *visit) {
 		_, _ = io.WriteString(v, request("POST /v1/visitor/page", len(pageView)+1)+pageView+"}")
 		if answer, err := http.ReadResponse(v.in, nil); err == nil {
 			_ = json.NewDecoder(answer.Body).Decode(&page)
 		}
 	})
-	return page.Token
+	return page
 }

@@ -60,7 +60,8 @@ class Server {
   private answer(url: URL): unknown {
     const at = { epoch: this.epoch, seq: this.seq };
     const since = +(url.searchParams.get("after") || 0);
-    const state = { chat: this.chat, messages: this.messages.filter((m) => m.seq > since).slice(0, 1000), ...at };
+    const chat = this.chat && { ...this.chat, last_seq: this.messages.length };
+    const state = { chat, messages: this.messages.filter((m) => m.seq > since).slice(0, 700), ...at };
     switch (url.pathname) {
       case "/v1/visitor/chat/open":
         return { window: { state: "chat" }, chat: this.chat?.status === "ended" ? null : this.chat };

@@ -62,8 +62,6 @@ export type Values = Record<string, string>;
 const askEvery = 8000;
 /** How long the loader has to get another token, before the one that was refused is tried again. */
 const renewWithin = 10000;
-/** An answer has this many messages at most. */
-const page = 1000;
 
 /** The visitor's conversation: what the window shows, and everything that changes it. */
 export class Session {
@@ -277,11 +275,12 @@ export class Session {
 
   /** The visitor's last chat with its messages; of the one that is named, only those after some seq. */
   private async fetch(after = 0, of?: string): Promise<Conversation> {
-    const { chat, messages } = await call<Conversation>(this.caller, "GET", since(this.sync.cursor, `/v1/visitor/chat?after=${after}&limit=${page}`));
+    const { chat, messages } = await call<Conversation>(this.caller, "GET", since(this.sync.cursor, `/v1/visitor/chat?after=${after}`));
     // Another tab has begun another chat, of which we have nothing.
     if (after && chat && chat.id !== of) return this.fetch();
-    if (!chat || messages.length < page) return { chat, messages };
-    const rest = await this.fetch(messages[page - 1].seq, chat.id);
+    const last = messages[messages.length - 1];
+    if (!chat || !last || last.seq >= (chat.last_seq || 0)) return { chat, messages };
+    const rest = await this.fetch(last.seq, chat.id);
     return rest.chat?.id === chat.id ? { ...rest, messages: merge(messages, rest.messages) } : rest;
   }
 

@@ -16,6 +16,8 @@ const (
 	// maxExamined is how many objects a list looks at for one page, so that a
 	// filter that hardly anything passes does not hold up the others.
 	maxExamined = 1000
+	// pageVars is how many bytes of variables fill a page of visitors, who can have 100 KB each if they like.
+	pageVars = 1 << 20
 )
 
 // lastID is above every id that a stream may have.

@@ -76,7 +76,7 @@ type VisitorFilter struct {
 // ListVisitors reads a site's visitors, last seen first. cursor is "" to begin
 // with, else the former next. limit is 1 to MaxPage. next is "" after the last
 // page; a page may be short, even empty, before that, because a call looks at
-// no more than maxExamined visitors.
+// no more than maxExamined visitors, and gives few with many variables.
 func ListVisitors(tx *keyspace.Tx, site string, filter VisitorFilter, cursor string, limit int) (visitors []Visitor, next string, err error) {
 	visitors, f := []Visitor{}, newSieve(filter)
 	if f.ID != "" {
@@ -94,6 +94,7 @@ func ListVisitors(tx *keyspace.Tx, site string, filter VisitorFilter, cursor str
 	if f.Status != "" {
 		key = keySiteVisitorsIn(site, f.Status)
 	}
+	room := pageVars
 	next, err = pageThrough(tx, key, cursor, func(id string) (full bool, err error) {
 		v, ok, err := GetVisitor(tx, id)
 		if err != nil || !ok {
@@ -102,8 +103,11 @@ func ListVisitors(tx *keyspace.Tx, site string, filter VisitorFilter, cursor str
 		match, err := f.matches(tx, &v)
 		if match {
 			visitors = append(visitors, v)
+			for name, value := range v.Vars {
+				room -= len(name) + len(value)
+			}
 		}
-		return len(visitors) >= limit, err
+		return len(visitors) >= limit || room <= 0, err
 	})
 	return visitors, next, err
 }

@@ -195,6 +195,30 @@ func TestOnlyTheLastPagesAreKept(t *testing.T) {
 	}
 }
 
+// Strangers choose how many variables they have, and each console loads them.
+func TestVisitorsWithManyVariablesComeInShortPages(t *testing.T) {
+	const visitors = 25
+	w, vars := newWorld(t), map[string]string{}
+	for i := range core.MaxVars {
+		vars[fmt.Sprint("v", i)] = strings.Repeat("x", core.MaxVarValue)
+	}
+	for i := range visitors {
+		w.visitor(fmt.Sprint("v", i))
+		w.ok(core.VisitorUpdate{ID: fmt.Sprint("v", i), Vars: vars}.Args())
+	}
+	var pages []int
+	for cursor := "0"; cursor != ""; {
+		page, next, err := core.ListVisitors(w.View(), "shop", core.VisitorFilter{}, cursor, core.MaxPage)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages, cursor = append(pages, len(page)), next
+	}
+	if fmt.Sprint(pages) != "[11 11 3]" {
+		t.Errorf("they come in pages of %v", pages)
+	}
+}
+
 func TestVisitorIsInvited(t *testing.T) {
 	w := newWorld(t)
 	w.agent("alice", 1)

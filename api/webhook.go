@@ -61,14 +61,14 @@ func (d *deliveryState) wait(tx *keyspace.Tx, site string, doc core.ConfigDocume
 	if err := json.Unmarshal(doc.Document, &hook); err != nil {
 		return fmt.Errorf("decoding the webhook %s: %w", doc.ID, err)
 	}
-	events, err := core.ReadEvents(tx, site, cursor.Seq, pendingSeen)
-	for _, e := range events {
-		if !slices.Contains(hook.Events, e.Type) && !slices.Contains(hook.Events, rules.AllEvents) {
-			continue
+	seen := 0
+	return core.EachEvent(tx, site, cursor.Seq, func(e core.Event) bool {
+		if slices.Contains(hook.Events, e.Type) || slices.Contains(hook.Events, rules.AllEvents) {
+			if d.Pending++; d.Pending == 1 {
+				d.Since = e.At
+			}
 		}
-		if d.Pending++; d.Pending == 1 {
-			d.Since = e.At
-		}
-	}
-	return err
+		seen++
+		return seen < pendingSeen
+	})
 }

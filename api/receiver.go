@@ -98,7 +98,7 @@ type delivery struct {
 // goroutine may call it.
 func (r *receiver) take() (delivery, error) {
 	from, to := r.lacks()
-	fetched, upTo, err := r.feed.between(r, from, to)
+	frames, upTo, err := r.feed.between(r, from, to)
 	lost := errors.Is(err, errGap)
 	if err != nil && !lost {
 		return delivery{}, err
@@ -115,13 +115,13 @@ func (r *receiver) take() (delivery, error) {
 	case to > from.seq:
 		r.given = upTo
 	default:
-		fetched, r.pending = r.pending.frames, frameList{}
+		frames, r.pending = r.pending.frames, frameList{}
 	}
 	if r.behind() {
 		r.ring()
-		return delivery{at: position{f.at.epoch, r.given}, frames: fetched}, nil
+		return delivery{at: position{f.at.epoch, r.given}, frames: frames}, nil
 	}
-	return delivery{at: f.at, frames: fetched}, nil
+	return delivery{at: f.at, frames: frames}, nil
 }
 
 // lacks says which events are to be fetched for him now: those in (from, to]. While others wait, none are.

@@ -2,9 +2,8 @@ package api_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
-
-	"github.com/parlorchat/parlor/core"
 )
 
 // TestResume: while an agent and others write, a visitor keeps losing his
@@ -23,7 +22,7 @@ func TestResume(t *testing.T) {
 	go func() {
 		defer close(sent)
 		for i := range messages {
-			w.run(core.ChatSend{Chat: chat.ID, From: core.Party{Type: core.FromAgent, ID: "alice"}, Text: fmt.Sprint(i)}.Args())
+			w.sendNumbered(chat.ID, i, i+1, i%5*2500) // some are longer than a portion
 			if i%7 == 0 {
 				others.visit(fmt.Sprint("https://shop.example/", i))
 			}
@@ -36,7 +35,7 @@ func TestResume(t *testing.T) {
 			if f.Type != "message.created" {
 				continue
 			}
-			if text := f.text(); text != fmt.Sprint(got) {
+			if text := strings.TrimSpace(f.text()); text != fmt.Sprint(got) {
 				t.Fatalf("message %d is %q", got, text)
 			}
 			got++

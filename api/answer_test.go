@@ -102,16 +102,25 @@ func TestASlowClient(t *testing.T) {
 	w.online("alice")
 	visitor, _ := w.stranger().visit("https://shop.example/")
 	_, chat, _ := visitor.request("Vera")
-	slow, tooSlow := visitor.deaf(), visitor.deaf()
+	listen := visitor.deaf()
 	w.sendNumbered(chat.ID, 0, much, 16_000)
-	phone := slow()
-	wantNumbered(t, 0, much, phone.next)
+	wantNumbered(t, 0, much, listen().next)
 	if held := w.servers[0].InRing("shop"); held > api.RingBytes {
 		t.Errorf("%d bytes of events are in memory", held)
 	}
-	w.sendNumbered(chat.ID, much, much+1900, 0)
-	wantNumbered(t, much, much+1900, phone.next)
-	tooSlow().closedWith(4000)
+}
+
+func TestAClientWhoIsTooSlowIsToldSo(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	w.online("alice")
+	visitor, page := w.stranger().visit("https://shop.example/")
+	_, chat, _ := visitor.request("Vera")
+	listen := visitor.deaf()
+	w.sendNumbered(chat.ID, 0, 600, 16_000)
+	w.sendNumbered(chat.ID, 0, 2000, 0)
+	visitor.poll("/v1/visitor/sync", page.Epoch, page.Seq, 0) // by then the member has handed all of them out
+	listen().closedWith(4000)
 }
 
 // Strangers have filled the budget with answers that they do not read. Chats go on, and agents notice nothing.

@@ -27,26 +27,20 @@ const (
 
 // answers counts those that are being written. Any goroutine may call it.
 type answers struct {
-	taken atomic.Int64
+	budget
 	// paging is held while a page is read and encoded. Thousands who did so side by side would keep raft's
 	// goroutines from the processors, and have their pages in memory before any was counted.
 	paging sync.Mutex
 	line   atomic.Int64 // who wait for it
 }
 
-// take says whether there is room for an answer of so many bytes. If so, release must follow with what it has counted.
-func (a *answers) take(bytes int, c *call) (counted int64, ok bool) {
+// count says whether there is room for an answer of so many bytes. If so, release must follow with what it has counted.
+func (a *answers) count(bytes int, c *call) (counted int64, ok bool) {
 	if c.agent != nil || bytes <= shortAnswer {
 		return 0, true
 	}
-	if counted = int64(bytes); a.taken.Add(counted) > longAnswers {
-		a.release(counted)
-		return 0, false
-	}
-	return counted, true
+	return int64(bytes), a.take(int64(bytes), longAnswers)
 }
-
-func (a *answers) release(counted int64) { a.taken.Add(-counted) }
 
 // page waits for a call's turn, and says how many bytes of messages it may answer. The turn ends with the
 // call, which must not wait for anything else from now on.
@@ -70,7 +64,7 @@ func (a *answers) endTurn(c *call) {
 // countAnswer has the answer that a call has made count until it is written, or puts a problem in its place.
 func (s *Server) countAnswer(ctx *fasthttp.RequestCtx, c *call) {
 	body := ctx.Response.Body()
-	counted, ok := s.answers.take(len(body), c)
+	counted, ok := s.answers.count(len(body), c)
 	if ok && counted == 0 {
 		return
 	}

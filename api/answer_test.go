@@ -87,11 +87,7 @@ func (a *actor) deaf() (listen func() *client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func() *client {
-		c := &client{t: t, conn: conn, messages: make(chan frames, 4096), ended: make(chan error, 1)}
-		go c.read()
-		return c
-	}
+	return func() *client { return listenTo(t, conn) }
 }
 
 // The network takes some megabytes for who does not read. The rest is not kept for him, and he misses nothing for that.

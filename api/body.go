@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -24,7 +23,7 @@ const (
 var errNoRoom = errors.New("too many long bodies are coming in")
 
 // bodies counts those that are coming in or being carried out. Any goroutine may call it.
-type bodies struct{ taken atomic.Int64 }
+type bodies struct{ budget }
 
 // body is what a client has sent, with a call or as a message of a socket.
 type body struct {
@@ -32,14 +31,13 @@ type body struct {
 	counted int64 // bytes of the budget
 }
 
-// read reads r to its end, or one byte beyond limit. Whatever comes of it, release must follow.
+// read reads r to its end, or one byte beyond limit. Whatever comes of it, what it has counted must be released.
 func (bs *bodies) read(r io.Reader, limit int64, c *call) (b body, err error) {
 	if b.data, err = io.ReadAll(io.LimitReader(r, shortBody+1)); err != nil || len(b.data) <= shortBody {
 		return b, err
 	}
 	if c.agent == nil {
-		if bs.taken.Add(limit) > longBodies {
-			bs.taken.Add(-limit)
+		if !bs.take(limit, longBodies) {
 			return body{}, errNoRoom
 		}
 		b.counted = limit
@@ -48,8 +46,6 @@ func (bs *bodies) read(r io.Reader, limit int64, c *call) (b body, err error) {
 	b.data = append(b.data, rest...)
 	return b, err
 }
-
-func (bs *bodies) release(b body) { bs.taken.Add(-b.counted) }
 
 // withBody runs fn with the body of a call that was let in.
 func (s *Server) withBody(ctx *fasthttp.RequestCtx, e *endpoint, c *call, fn func(c *call) error) error {
@@ -61,7 +57,7 @@ func (s *Server) withBody(ctx *fasthttp.RequestCtx, e *endpoint, c *call, fn fun
 		return bodyTooLarge(limit)
 	}
 	b, err := s.bodies.read(stream, limit, c)
-	defer s.bodies.release(b)
+	defer s.bodies.release(b.counted)
 	switch {
 	case err == errNoRoom:
 		return retryable(codeUnavailable, "this server has no room for another long body now; try again in a moment, or another server", time.Second)

@@ -218,7 +218,7 @@ func (k *socket) pass(always bool) bool {
 
 // send writes one message.
 func (k *socket) send(body []byte) bool {
-	counted, ok := k.server.answers.take(len(body), k.call)
+	counted, ok := k.server.answers.count(len(body), k.call)
 	if !ok { // the client gets it where he comes in next
 		k.say(closing{closeGoingAway, "going-away"})
 		return false
@@ -259,7 +259,7 @@ func (k *socket) readOne() bool {
 		return err == nil
 	}
 	b, err := k.server.bodies.read(r, maxMessage, k.call)
-	defer k.server.bodies.release(b)
+	defer k.server.bodies.release(b.counted)
 	if err == errNoRoom { // the client sends it again where it comes in next
 		_, _ = io.Copy(io.Discard, r) // closed with that unread, the connection would be reset
 		k.end(closing{closeGoingAway, "going-away"})

@@ -471,9 +471,14 @@ func (a *actor) dial(path, query string) *client {
 		}
 		a.w.t.Fatalf("dialling %s: %v %s", path, err, body)
 	}
-	c := &client{t: a.w.t, conn: conn, messages: make(chan frames, 4096), ended: make(chan error, 1)}
-	go c.read()
 	a.w.t.Cleanup(func() { conn.Close() })
+	return listenTo(a.w.t, conn)
+}
+
+// listenTo begins to read a socket.
+func listenTo(t *testing.T, conn *websocket.Conn) *client {
+	c := &client{t: t, conn: conn, messages: make(chan frames, 4096), ended: make(chan error, 1)}
+	go c.read()
 	return c
 }
 

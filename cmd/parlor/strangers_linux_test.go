@@ -160,7 +160,7 @@ func crowdsOfStrangers() []strangers {
 		{"long events that are not read, on sockets", 18_000, inChat, func(v *visit) bool {
 			open := deaf(1, func(v *visit) string { return v.get("/v1/visitor/socket", upgrade) })(v)
 			for open {
-				time.Sleep(time.Second)
+				time.Sleep(time.Second)                                 // without reading, only a write shows that he was given up
 				_, err := io.WriteString(v, "\x8a\x80\x00\x00\x00\x00") // a pong
 				open = err == nil
 			}

@@ -281,10 +281,11 @@ func (s *Server) simulate(_ context.Context, c *call, in *simulateInput) (*reply
 			}
 			facts = factsOf(&sc, now)
 		}
-		if err := in.Body.Facts.over(&facts); err != nil {
-			return err
+		err := in.Body.Facts.over(&facts)
+		if err == nil && facts.Departments == nil { // the caller may say how they are to be
+			facts.Departments, err = departmentFacts(tx, c.agent.Site)
 		}
-		return fillDepartments(tx, c.agent.Site, &facts)
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -307,20 +308,6 @@ func (s *Server) simulate(_ context.Context, c *call, in *simulateInput) (*reply
 	return answer(simulated{
 		Segments: d.Segments, Campaign: d.Campaign, Route: d.Route, Invitation: orNull(d.Invitation), Explanation: d.Explanation,
 	}), nil
-}
-
-// fillDepartments gives the facts the site's departments as they are, unless
-// the caller says how they are to be.
-func fillDepartments(tx *keyspace.Tx, site string, facts *rules.Facts) error {
-	if facts.Departments != nil {
-		return nil
-	}
-	list, err := core.ListDepartments(tx, site)
-	facts.Departments = map[string]rules.Department{}
-	for _, d := range list {
-		facts.Departments[d.ID] = rules.Department{Online: d.Online > 0, Queue: int(d.QueueLength)}
-	}
-	return err
 }
 
 // addDraft puts a document where it would be if it were stored.

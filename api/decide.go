@@ -97,7 +97,7 @@ type scene struct {
 	config      *siteConfig
 	visitor     core.Visitor // zero if he is new
 	known       bool
-	departments []core.Department
+	departments map[string]rules.Department
 }
 
 // readScene reads a scene. found is false if the site or, if visitor is not
@@ -111,11 +111,21 @@ func (s *Server) readScene(tx *keyspace.Tx, site, visitor string) (sc scene, com
 			return sc, nil, false, err
 		}
 	}
-	if sc.departments, err = core.ListDepartments(tx, site); err != nil {
+	if sc.departments, err = departmentFacts(tx, site); err != nil {
 		return sc, nil, false, err
 	}
 	compile, err = s.sites.get(tx, sc.site, s.log)
 	return sc, compile, true, err
+}
+
+// departmentFacts gives what the rules may know of a site's departments.
+func departmentFacts(tx *keyspace.Tx, site string) (map[string]rules.Department, error) {
+	states, err := core.DepartmentStates(tx, site)
+	facts := make(map[string]rules.Department, len(states))
+	for id, d := range states {
+		facts[id] = rules.Department{Online: d.Online, Queue: int(d.Queue)}
+	}
+	return facts, err
 }
 
 // factsOf gives what the rules may know. The counters of a visitor that the
@@ -133,7 +143,7 @@ func factsOf(sc *scene, now time.Time) rules.Facts {
 		LandingURL:  v.LandingURL,
 		Vars:        v.Vars,
 		Campaign:    v.Campaign,
-		Departments: map[string]rules.Department{},
+		Departments: sc.departments,
 	}
 	if v.VisitAt > 0 {
 		facts.Visitor.TimeOnSiteS = max(0, now.UnixMilli()-v.VisitAt) / 1000
@@ -143,9 +153,6 @@ func factsOf(sc *scene, now time.Time) rules.Facts {
 		if visit == v.Visits {
 			facts.ShownVisit = append(facts.ShownVisit, rule)
 		}
-	}
-	for _, d := range sc.departments {
-		facts.Departments[d.ID] = rules.Department{Online: d.Online > 0, Queue: int(d.QueueLength)}
 	}
 	return facts
 }

@@ -1,6 +1,10 @@
 package core
 
-import "math"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 // dispatch gives waiting chats to whoever the step made room for.
 func (s *step) dispatch() error {
@@ -82,41 +86,52 @@ func (s *step) firstWaiting(departments []string) (*Chat, error) {
 // eligible the one with the fewest chats, then the one assigned longest ago,
 // then by id. It is nil if nobody is eligible. except is passed over.
 func (s *step) pick(department, except string) (*Agent, error) {
-	agents, err := s.members(department)
+	own, err := s.ownHere(department)
 	if err != nil {
 		return nil, err
 	}
-	var best *Agent
-	for _, a := range agents {
-		if a.ID != except && a.eligible() && (best == nil || before(a, best)) {
-			best = a
+	stored, err := s.storedHere(department)
+	if err != nil {
+		return nil, err
+	}
+	var best candidate
+	better := func(c candidate) bool {
+		return c.id != except && c.chats < c.maxChats && (best.id == "" || before(c, best))
+	}
+	for _, c := range own {
+		if better(c) {
+			best = c
 		}
 	}
-	return best, nil
+	for _, c := range stored {
+		if better(c) && !s.hasRead(c.id) {
+			best = c
+		}
+	}
+	if best.id == "" {
+		return nil, nil
+	}
+	return s.agent(best.id)
 }
 
-// before orders agents for pick; members come by id, so that the first of
-// equals has the lower id.
-func before(a, b *Agent) bool {
-	if a.Chats != b.Chats {
-		return a.Chats < b.Chats
-	}
-	return a.LastAssigned < b.LastAssigned
+// before orders agents for pick.
+func before(a, b candidate) bool {
+	return cmp.Or(cmp.Compare(a.chats, b.chats), cmp.Compare(a.lastAssigned, b.lastAssigned), cmp.Compare(a.id, b.id)) < 0
 }
 
 // anyoneHere says whether somebody of a department other than except is there
 // who will take chats, if not now: who may have none at all only looks on.
-func (s *step) anyoneHere(department, except string) (bool, error) {
-	agents, err := s.members(department)
-	if err != nil {
-		return false, err
+func (s *step) anyoneHere(department, except string) (found bool, err error) {
+	takesChats := func(c candidate) bool { return c.id != except && c.maxChats > 0 }
+	own, err := s.ownHere(department)
+	if err != nil || slices.ContainsFunc(own, takesChats) {
+		return err == nil, err
 	}
-	for _, a := range agents {
-		if a.ID != except && a.here() && a.MaxChats > 0 {
-			return true, nil
-		}
-	}
-	return false, nil
+	err = eachHere(s.Tx, department, func(c candidate) bool {
+		found = takesChats(c) && !s.hasRead(c.id)
+		return !found
+	})
+	return found, err
 }
 
 // members gives the agents of a department in the order of their ids.

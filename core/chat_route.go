@@ -105,16 +105,19 @@ func (s *step) choose(t target) (a *Agent, waits bool, err error) {
 }
 
 // Reachable says whether a chat that somebody asked for now, on a route, would
-// be taken or wait for somebody who is there. It is CHAT.REQUEST's own way, so
-// that nobody is promised an answer or sent away against it.
+// be taken or wait for somebody who is there. It is CHAT.REQUEST's own way, but
+// for who in the department it would be, so that nobody is promised an answer
+// or sent away against it.
 func Reachable(tx *keyspace.Tx, site string, route *Route) (bool, error) {
 	s := &step{Call: &command.Call{Tx: tx}, records: map[string]*record{}} // which changes nothing
 	t, err := s.routed(&Visitor{Site: site, Route: route})
 	if err != nil {
 		return false, err
 	}
-	a, waits, err := s.choose(t)
-	return a != nil || waits, err
+	if t.agent != nil && t.agent.eligible() {
+		return true, nil
+	}
+	return s.anyoneHere(t.department, "")
 }
 
 // outcome says where a chat is.

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -217,5 +218,30 @@ func BenchmarkChatSend(b *testing.B) {
 		if err := store.Apply(send).Err(); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// BenchmarkChatRequest has a chat assigned, and removes it.
+func BenchmarkChatRequest(b *testing.B) {
+	for _, agents := range []int{5, 50, 500} {
+		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
+			store := coretest.New()
+			apply := func(commands ...command.Args) {
+				for _, args := range commands {
+					if err := store.Apply(args).Err(); err != nil {
+						b.Fatal(err)
+					}
+				}
+			}
+			apply(core.SiteCreate{ID: "shop"}.Args(), core.DepartmentCreate{ID: "sales", Site: "shop"}.Args(), core.VisitorCreate{ID: "vera", Site: "shop"}.Args())
+			for i := range agents {
+				id := fmt.Sprint("a", i)
+				apply(core.AgentCreate{ID: id, Site: "shop", Departments: []string{"sales"}}.Args(), core.AgentStatus{ID: id, Status: core.AgentOnline}.Args())
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				apply(core.ChatRequest{Visitor: "vera", Chat: "chat"}.Args(), core.ChatRemove{Chat: "chat"}.Args())
+			}
+		})
 	}
 }

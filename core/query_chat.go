@@ -144,8 +144,8 @@ func QueuePosition(tx *keyspace.Tx, chat string) (q Queue, ok bool, err error) {
 	if err != nil || !ok || c.Status != ChatWaiting {
 		return Queue{}, false, err
 	}
-	d, _, err := GetDepartment(tx, c.Department)
-	if err != nil {
+	var d Department
+	if _, err := load(tx, keyDepartment(c.Department), &d); err != nil {
 		return Queue{}, false, err
 	}
 	a, err := departmentAvailability(tx, c.Department)

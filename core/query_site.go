@@ -86,31 +86,44 @@ func ListDepartments(tx *keyspace.Tx, site string) ([]Department, error) {
 	return out, nil
 }
 
-// departmentAvailability says who could take a chat of a department now.
-func departmentAvailability(tx *keyspace.Tx, department string) (a availability, err error) {
-	ids, err := members(tx, keyDepartmentAgents(department))
-	if err != nil {
-		return a, err
-	}
-	for _, id := range ids {
-		if err := a.count(tx, id); err != nil {
-			return a, err
-		}
-	}
-	a.waiting, err = tx.ZLen([]byte(keyQueue(department)))
-	return a, err
+// DepartmentState is what rules may ask of a department.
+type DepartmentState struct {
+	Online bool  // somebody of it is online and connected
+	Queue  int64 // chats that wait
 }
 
-// count adds an agent to the sums.
-func (a *availability) count(tx *keyspace.Tx, id string) error {
-	agent, ok, err := loadAgent(tx, id)
-	if err != nil || !ok {
-		return err
+// DepartmentStates gives those of a site's departments, by id. Unlike ListDepartments it need not read all who are here.
+func DepartmentStates(tx *keyspace.Tx, site string) (map[string]DepartmentState, error) {
+	ids, err := members(tx, keySiteDepartments(site))
+	if err != nil {
+		return nil, err
 	}
-	a.members++
-	if agent.here() {
+	states := make(map[string]DepartmentState, len(ids))
+	for _, id := range ids {
+		var d DepartmentState
+		if err := eachHere(tx, id, func(candidate) bool { d.Online = true; return false }); err != nil {
+			return nil, err
+		}
+		if d.Queue, err = tx.ZLen([]byte(keyQueue(id))); err != nil {
+			return nil, err
+		}
+		states[id] = d
+	}
+	return states, nil
+}
+
+// departmentAvailability says who could take a chat of a department now.
+func departmentAvailability(tx *keyspace.Tx, department string) (a availability, err error) {
+	if a.members, err = tx.SLen([]byte(keyDepartmentAgents(department))); err != nil {
+		return a, err
+	}
+	if a.waiting, err = tx.ZLen([]byte(keyQueue(department))); err != nil {
+		return a, err
+	}
+	err = eachHere(tx, department, func(c candidate) bool {
 		a.online++
-		a.capacity += agent.MaxChats
-	}
-	return nil
+		a.capacity += c.maxChats
+		return true
+	})
+	return a, err
 }

@@ -11,7 +11,8 @@ import (
 type step struct {
 	*command.Call
 	records map[string]*record
-	order   []*record // as first read: the order in which they are written
+	order   []*record              // as first read: the order in which they are written
+	stored  map[string][]candidate // by department: see storedHere
 
 	freed  []*Agent // agents who may have room for waiting chats
 	queued []string // departments whose queue may have somebody to take

@@ -33,6 +33,7 @@ func crowdedSite(t testing.TB, objects, elements int) *coretest.Store {
 	for i := range objects {
 		id := fmt.Sprint("o", i)
 		do("AGENT.CREATE", id, "shop", "DEPARTMENTS", "sales", "MAX-CHATS", "0")
+		do("AGENT.STATUS", id, "online")
 		do("VISITOR.CREATE", id, "shop", "page_url", "https://shop.example/"+strings.Repeat("Ä", elements),
 			"segments", string(list), "explain", string(form), "route", `{"department":"sales"}`)
 		do("CHAT.CREATE", id, id, "DEPARTMENT", "sales")

@@ -258,21 +258,14 @@ func (s *Server) simulate(_ context.Context, c *call, in *simulateInput) (*reply
 	if in.Body.At != 0 {
 		now = unixMilli(in.Body.At)
 	}
-	docs := rules.Config{}
+	var docs rules.Config
 	var facts rules.Facts
-	err := s.node.View(func(tx *keyspace.Tx) error {
-		for _, kind := range rules.Kinds() {
-			list, err := core.SiteConfig(tx, c.agent.Site, kind)
-			if err != nil {
-				return err
-			}
-			docs[kind] = map[string][]byte{}
-			for _, doc := range list {
-				docs[kind][doc.ID] = doc.Document
-			}
+	err := s.node.View(func(tx *keyspace.Tx) (err error) {
+		if docs, err = readDocuments(tx, c.agent.Site, rules.Kinds()...); err != nil {
+			return err
 		}
 		if in.Body.Visitor != "" {
-			sc, _, found, err := s.readScene(tx, c.agent.Site, in.Body.Visitor)
+			sc, found, err := readScene(tx, c.agent.Site, in.Body.Visitor)
 			if err != nil {
 				return err
 			}
@@ -281,7 +274,7 @@ func (s *Server) simulate(_ context.Context, c *call, in *simulateInput) (*reply
 			}
 			facts = factsOf(&sc, now)
 		}
-		err := in.Body.Facts.over(&facts)
+		err = in.Body.Facts.over(&facts)
 		if err == nil && facts.Departments == nil { // the caller may say how they are to be
 			facts.Departments, err = departmentFacts(tx, c.agent.Site)
 		}

@@ -1,10 +1,7 @@
 package api
 
 import (
-	"encoding/json"
-	"log/slog"
 	"net/netip"
-	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -13,109 +10,33 @@ import (
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
-// siteConfigs holds the compiled config objects of the sites, each as of one
-// config_rev of one epoch: only the clock keeps revisions from coming again after a restore.
-type siteConfigs struct {
-	mu    sync.Mutex
-	sites map[string]*siteConfig
-}
-
-// siteConfig is one site's config objects, compiled. It does not change.
-type siteConfig struct {
-	epoch     string
-	rev       int64
-	set       *rules.Set
-	campaigns map[string]*campaign
-}
-
-func newSiteConfigs() *siteConfigs { return &siteConfigs{sites: map[string]*siteConfig{}} }
-
-// get gives the config of a site as of its present revision. What had to be
-// read is compiled by the returned function, outside the View.
-func (sc *siteConfigs) get(tx *keyspace.Tx, site core.Site, log *slog.Logger) (func() *siteConfig, error) {
-	epoch, err := core.Epoch(tx)
-	if err != nil {
-		return nil, err
-	}
-	sc.mu.Lock()
-	have := sc.sites[site.ID]
-	sc.mu.Unlock()
-	if have != nil && have.epoch == epoch && have.rev == site.ConfigRev {
-		return func() *siteConfig { return have }, nil
-	}
-	docs := rules.Config{}
-	for _, kind := range []string{rules.KindSegments, rules.KindCampaignRules, rules.KindRoutes, rules.KindInvitations, rules.KindCampaigns} {
-		list, err := core.SiteConfig(tx, site.ID, kind)
-		if err != nil {
-			return nil, err
-		}
-		docs[kind] = map[string][]byte{}
-		for _, doc := range list {
-			docs[kind][doc.ID] = doc.Document
-		}
-	}
-	return func() *siteConfig {
-		made := compileConfig(docs, epoch, site, log)
-		sc.mu.Lock()
-		defer sc.mu.Unlock()
-		sc.sites[site.ID] = made
-		return made
-	}, nil
-}
-
-func compileConfig(docs rules.Config, epoch string, site core.Site, log *slog.Logger) *siteConfig {
-	set, err := rules.Compile(docs)
-	if err != nil {
-		log.Warn("some rules of a site are left out", "site", site.ID, "err", err)
-	}
-	made := &siteConfig{epoch: epoch, rev: site.ConfigRev, set: set, campaigns: map[string]*campaign{}}
-	for id, doc := range docs[rules.KindCampaigns] {
-		c := &campaign{}
-		if err := json.Unmarshal(doc, c); err != nil {
-			log.Warn("a campaign of a site is left out", "site", site.ID, "campaign", id, "err", err)
-			continue
-		}
-		made.campaigns[id] = c
-	}
-	return made
-}
-
-// campaign gives a campaign, or the default one if it is gone.
-func (c *siteConfig) campaign(id string) *campaign {
-	for _, id := range []string{id, rules.DefaultCampaign} {
-		if found := c.campaigns[id]; found != nil {
-			return found
-		}
-	}
-	return &campaign{ID: rules.DefaultCampaign}
-}
-
-// scene is what decisions about a visitor are taken on: his site, its config,
-// himself and who is there, all at one instant.
+// scene is what decisions about a visitor are taken on: his site, himself and
+// who is there, all at one instant, and the site's config as of then or later.
 type scene struct {
 	site        core.Site
-	config      *siteConfig
+	version     configVersion
+	config      *siteConfig  // nil until it is taken from siteConfigs
 	visitor     core.Visitor // zero if he is new
 	known       bool
 	departments map[string]rules.Department
 }
 
-// readScene reads a scene. found is false if the site or, if visitor is not
-// "", the visitor does not exist.
-func (s *Server) readScene(tx *keyspace.Tx, site, visitor string) (sc scene, compile func() *siteConfig, found bool, err error) {
+// readScene reads a scene but for its config. found is false if the site or,
+// if visitor is not "", the visitor does not exist.
+func readScene(tx *keyspace.Tx, site, visitor string) (sc scene, found bool, err error) {
 	if sc.site, found, err = core.GetSite(tx, site); err != nil || !found {
-		return sc, nil, false, err
+		return sc, false, err
 	}
 	if visitor != "" {
 		if sc.visitor, sc.known, err = core.GetVisitor(tx, visitor); err != nil || !sc.known || sc.visitor.Site != site {
-			return sc, nil, false, err
+			return sc, false, err
 		}
 	}
 	if sc.departments, err = departmentFacts(tx, site); err != nil {
-		return sc, nil, false, err
+		return sc, false, err
 	}
-	compile, err = s.sites.get(tx, sc.site, s.log)
-	return sc, compile, true, err
+	sc.version, err = readConfigVersion(tx, sc.site)
+	return sc, true, err
 }
 
 // departmentFacts gives what the rules may know of a site's departments.

@@ -137,7 +137,7 @@ func New(cfg Config) (*Server, error) {
 		},
 		hub:      newHub(cfg.Node, cfg.Log, cfg.Now),
 		sockets:  newSocketRegistry(),
-		sites:    newSiteConfigs(),
+		sites:    &siteConfigs{node: cfg.Node, log: cfg.Log},
 		upgrader: newUpgrader(),
 		catchUps: newLimiter(Rate{PerSecond: 200, Burst: 400}),
 		failures: newLimiter(Rate{PerSecond: failuresPerSecond, Burst: failuresAtOnce}),

@@ -143,11 +143,10 @@ func (s *Server) pageVisitor(c *call, site string) (id string, secret []byte, er
 // pageScene reads the scene for a page view. A visitor who is not known yet
 // is no error: he is new, or was removed and comes back.
 func (s *Server) pageScene(ctx context.Context, c *call, site, id string) (sc scene, err error) {
-	var compile func() *siteConfig
 	var siteKnown bool
 	read := func(tx *keyspace.Tx) (bool, error) {
 		var err error
-		if sc, compile, siteKnown, err = s.readScene(tx, site, ""); err != nil || !siteKnown {
+		if sc, siteKnown, err = readScene(tx, site, ""); err != nil || !siteKnown {
 			return false, err
 		}
 		sc.visitor, sc.known, err = core.GetVisitor(tx, id)
@@ -162,8 +161,8 @@ func (s *Server) pageScene(ctx context.Context, c *call, site, id string) (sc sc
 	if sc.known && sc.visitor.Site != site {
 		return sc, problem(codeTokenForeign, "this token belongs to another site; call without a token")
 	}
-	sc.config = compile()
-	return sc, nil
+	sc.config, err = s.sites.get(sc.site.ID, sc.version)
+	return sc, err
 }
 
 // pageFields are the fields of a visitor that a page view tells.
@@ -307,9 +306,8 @@ func ongoingChat(tx *keyspace.Tx, v *core.Visitor) (*Chat, error) {
 
 // scene reads the scene of a visitor who has a token.
 func (s *Server) scene(ctx context.Context, c *call) (sc scene, err error) {
-	var compile func() *siteConfig
 	found, err := s.look(ctx, func(tx *keyspace.Tx) (found bool, err error) {
-		sc, compile, found, err = s.readScene(tx, c.visitor.Site, c.visitor.Visitor)
+		sc, found, err = readScene(tx, c.visitor.Site, c.visitor.Visitor)
 		return found, err
 	})
 	if err != nil {
@@ -318,8 +316,8 @@ func (s *Server) scene(ctx context.Context, c *call) (sc scene, err error) {
 	if !found {
 		return sc, errVisitorGone()
 	}
-	sc.config = compile()
-	return sc, nil
+	sc.config, err = s.sites.get(sc.site.ID, sc.version)
+	return sc, err
 }
 
 // errVisitorGone is the answer to a good token of a visitor who was removed.

@@ -40,9 +40,11 @@ type call struct {
 	agent   *core.Agent    // forAgent, forAdmin: as of when all of the request had come
 	session string         // SHA-256 of the agent's token, in hex
 
-	body   []byte // empty: there is none
-	index  uint64 // highest log index at which the call changed something
-	paging bool   // it has the turn of answers.page
+	body   []byte        // empty: there is none
+	shown  *core.Visitor // see limitVolume
+	index  uint64        // highest log index at which the call changed something
+	line   *line         // in which it has its visitor's turn
+	paging bool          // it has the turn of answers.page
 }
 
 // site is that of the agent or the visitor who calls.
@@ -69,6 +71,7 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx, e *endpoint, fn func(c *call) e
 	c, err := s.gate(ctx, e)
 	if err == nil {
 		defer s.answers.endTurn(c)
+		defer s.turns.end(c)
 		err = s.withBody(ctx, e, c, fn)
 	}
 	if err != nil {
@@ -132,6 +135,9 @@ func (s *Server) limit(c *call) error {
 
 // propose carries commands out as one unit and gives their replies: an agent's only if his session is good in that step.
 func (s *Server) propose(ctx context.Context, c *call, commands ...command.Args) ([]command.Reply, error) {
+	if err := s.limitVolume(c); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, proposeWait)
 	defer cancel()
 	for {

@@ -21,6 +21,7 @@ type Rate struct {
 type Limits struct {
 	Address   Rate // calls without a valid token, per address
 	Visitor   Rate // calls of one visitor
+	Volume    Rate // bytes that the visitors of one address have stored, beyond 4 KB a call
 	Agent     Rate // calls of one agent
 	Login     Rate // attempts for one account from one address
 	LoginFrom Rate // attempts from one address, for whatever account
@@ -32,6 +33,7 @@ func DefaultLimits() Limits {
 	return Limits{
 		Address:   Rate{PerSecond: 500, Burst: 2000},
 		Visitor:   Rate{PerSecond: 100, Burst: 600},
+		Volume:    Rate{PerSecond: 256 << 10, Burst: 64 << 20},
 		Agent:     Rate{PerSecond: 200, Burst: 1200},
 		Login:     Rate{PerSecond: 0.2, Burst: 10},
 		LoginFrom: Rate{PerSecond: 2, Burst: 60},
@@ -82,6 +84,11 @@ func newLimiter(r Rate) *limiter {
 // allow takes one from the bucket of key. If there is none, it says after
 // what time there will be.
 func (l *limiter) allow(key string, now time.Time) (wait time.Duration, ok bool) {
+	return l.allowN(key, 1, now)
+}
+
+// allowN is allow for n at once; a full bucket is enough for any.
+func (l *limiter) allowN(key string, n int, now time.Time) (wait time.Duration, ok bool) {
 	if l.rate.PerSecond <= 0 {
 		return 0, true
 	}
@@ -95,7 +102,7 @@ func (l *limiter) allow(key string, now time.Time) (wait time.Duration, ok bool)
 		shard.buckets[key] = b
 	}
 	b.used = now
-	r := b.limit.ReserveN(now, 1)
+	r := b.limit.ReserveN(now, min(n, b.limit.Burst()))
 	if wait = r.DelayFrom(now); wait > 0 {
 		r.CancelAt(now)
 		return wait, false

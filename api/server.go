@@ -77,6 +77,7 @@ type Server struct {
 	polls    atomic.Int64 // long-polls that wait
 	typing   *typing
 	sites    *siteConfigs
+	turns    *turns
 	upgrader websocket.FastHTTPUpgrader
 	catchUps *limiter
 	failures *limiter      // for the log
@@ -96,7 +97,7 @@ type Server struct {
 	tasks sync.WaitGroup
 }
 
-type limiters struct{ address, visitor, agent, login, loginFrom *limiter }
+type limiters struct{ address, visitor, volume, agent, login, loginFrom *limiter }
 
 // Sizes that are the same everywhere.
 const (
@@ -133,11 +134,12 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, node: cfg.Node, log: cfg.Log, now: cfg.Now, metrics: cfg.Metrics,
 		limits: limiters{
 			address: newLimiter(limits.Address), visitor: newLimiter(limits.Visitor), agent: newLimiter(limits.Agent),
-			login: newLimiter(limits.Login), loginFrom: newLimiter(limits.LoginFrom),
+			volume: newLimiter(limits.Volume), login: newLimiter(limits.Login), loginFrom: newLimiter(limits.LoginFrom),
 		},
 		hub:      newHub(cfg.Node, cfg.Log, cfg.Now),
 		sockets:  newSocketRegistry(),
 		sites:    &siteConfigs{node: cfg.Node, log: cfg.Log},
+		turns:    &turns{lines: map[string]*line{}},
 		upgrader: newUpgrader(),
 		catchUps: newLimiter(Rate{PerSecond: 200, Burst: 400}),
 		failures: newLimiter(Rate{PerSecond: failuresPerSecond, Burst: failuresAtOnce}),

@@ -92,6 +92,9 @@ func (s *Server) socket(ctx *fasthttp.RequestCtx, c *call) error {
 	if !websocket.FastHTTPIsWebSocketUpgrade(ctx) {
 		return invalid("header.Upgrade", "this path is for WebSockets")
 	}
+	if err := s.limitReturn(c); err != nil {
+		return err
+	}
 	// The upgrader has answered if there is an error.
 	_ = s.upgrader.Upgrade(ctx, func(conn *websocket.Conn) {
 		k := &socket{
@@ -333,7 +336,7 @@ func (k *socket) handle(body []byte) []byte {
 		}
 		return nil
 	case "send":
-		sent, err := k.sendMessage(m)
+		sent, err := k.sendMessage(m, body)
 		if err != nil {
 			return k.refuse(m.ClientID, err)
 		}
@@ -348,8 +351,9 @@ func (k *socket) refuse(clientID string, err error) []byte {
 	return encode(map[string]nack{"nack": {ClientID: clip(clientID, 512), Code: p.Code, Message: clip(p.Detail, 512)}})
 }
 
-func (k *socket) sendMessage(m clientMessage) (core.Sent, error) {
+func (k *socket) sendMessage(m clientMessage, body []byte) (core.Sent, error) {
 	c := *k.call // of this message, so that two do not share what they change
+	c.body = body
 	if c.agent != nil {
 		return k.server.agentSends(k.server.base, &c, m.Chat, m.messageInput)
 	}

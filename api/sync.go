@@ -47,6 +47,9 @@ func (s *Server) sync(ctx *fasthttp.RequestCtx, c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := s.limitReturn(c); err != nil {
+		return err
+	}
 	leave := s.presence.enter(c)
 	defer leave()
 	got, err := s.poll(c.receiver(), from, wait)

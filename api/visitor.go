@@ -143,6 +143,9 @@ func (s *Server) pageVisitor(c *call, site string) (id string, secret []byte, er
 // pageScene reads the scene for a page view. A visitor who is not known yet
 // is no error: he is new, or was removed and comes back.
 func (s *Server) pageScene(ctx context.Context, c *call, site, id string) (sc scene, err error) {
+	if err := s.turns.take(ctx, c, id); err != nil {
+		return sc, err
+	}
 	var siteKnown bool
 	read := func(tx *keyspace.Tx) (bool, error) {
 		var err error
@@ -161,6 +164,7 @@ func (s *Server) pageScene(ctx context.Context, c *call, site, id string) (sc sc
 	if sc.known && sc.visitor.Site != site {
 		return sc, problem(codeTokenForeign, "this token belongs to another site; call without a token")
 	}
+	c.shows(sc.visitor)
 	sc.config, err = s.sites.get(sc.site.ID, sc.version)
 	return sc, err
 }
@@ -304,8 +308,11 @@ func ongoingChat(tx *keyspace.Tx, v *core.Visitor) (*Chat, error) {
 	return &chat, err
 }
 
-// scene reads the scene of a visitor who has a token.
+// scene reads the scene of a visitor who has a token, once in a call.
 func (s *Server) scene(ctx context.Context, c *call) (sc scene, err error) {
+	if err := s.turns.take(ctx, c, c.visitor.Visitor); err != nil {
+		return sc, err
+	}
 	found, err := s.look(ctx, func(tx *keyspace.Tx) (found bool, err error) {
 		sc, found, err = readScene(tx, c.visitor.Site, c.visitor.Visitor)
 		return found, err
@@ -316,6 +323,7 @@ func (s *Server) scene(ctx context.Context, c *call) (sc scene, err error) {
 	if !found {
 		return sc, errVisitorGone()
 	}
+	c.shows(sc.visitor)
 	sc.config, err = s.sites.get(sc.site.ID, sc.version)
 	return sc, err
 }

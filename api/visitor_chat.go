@@ -374,6 +374,9 @@ func (s *Server) chatToWriteIn(ctx context.Context, c *call, named string) (chat
 		if known = ok; err == nil && ok {
 			chat, err = visitorsChat(tx, &v, named)
 		}
+		if v.Status == core.VisitorLeft { // his message brings him back
+			c.shows(v)
+		}
 		return ok && chat != "", err
 	})
 	switch {

@@ -167,7 +167,7 @@ func (s *Server) getCampaign(ctx *fasthttp.RequestCtx, _ *call) error {
 	if err != nil {
 		return err
 	}
-	etag := fmt.Sprintf(`"%d-%08x"`, doc.Rev, crc32.ChecksumIEEE(doc.Document)) // after a restore a revision comes again
+	etag := fmt.Sprintf(`"%d-%08x"`, doc.Rev(), crc32.ChecksumIEEE(doc.Document)) // after a restore a revision comes again
 	ctx.Response.Header.Set(fasthttp.HeaderETag, etag)
 	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-cache")
 	if matchesETag(string(ctx.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)), etag) {

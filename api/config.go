@@ -107,7 +107,7 @@ func (s *Server) getConfig(ctx context.Context, c *call, in *PathConfig) (*confi
 	if !found {
 		return nil, problem(codeNotFound, fmt.Sprintf("%s has no %q", in.Kind, in.ID))
 	}
-	return &configAnswer{ETag: revTag(doc.Rev), Body: doc.Document}, nil
+	return &configAnswer{ETag: revTag(doc.Rev()), Body: doc.Document}, nil
 }
 
 func revTag(rev int64) string { return `"` + strconv.FormatInt(rev, 10) + `"` }

@@ -125,6 +125,7 @@ func rulesNaming(tx *keyspace.Tx, site, department, agent string) (string, error
 				To   struct{ Department, Agent string }
 				When any
 			}
+			decodes(tx, doc.Document)
 			if json.Unmarshal(doc.Document, &rule) != nil {
 				continue
 			}

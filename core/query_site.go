@@ -1,7 +1,7 @@
 package core
 
 import (
-	"encoding/json"
+	"bytes"
 	"sort"
 
 	"github.com/parlorchat/parlor/storage/keyspace"
@@ -30,7 +30,7 @@ func GetConfig(tx *keyspace.Tx, site, kind, id string) (doc ConfigDocument, ok b
 	if err != nil || !ok {
 		return ConfigDocument{}, false, err
 	}
-	return configDocument(tx, id, value), true, nil
+	return ConfigDocument{id, bytes.Clone(value)}, true, nil
 }
 
 // SiteConfig reads all config objects of a kind in the order of their ids.
@@ -42,19 +42,12 @@ func SiteConfig(tx *keyspace.Tx, site, kind string) ([]ConfigDocument, error) {
 	}
 	var docs []ConfigDocument
 	err := tx.HEach([]byte(keyConfig(site, kind)), func(id, value []byte) bool {
-		docs = append(docs, configDocument(tx, string(id), value))
+		tx.Work(12 + len(value)/128) // it is copied, and sorted
+		docs = append(docs, ConfigDocument{string(id), bytes.Clone(value)})
 		return true
 	})
 	sort.Slice(docs, func(i, j int) bool { return docs[i].ID < docs[j].ID })
 	return docs, err
-}
-
-func configDocument(tx *keyspace.Tx, id string, value []byte) ConfigDocument {
-	decodes(tx, value)
-	doc := ConfigDocument{Document: append([]byte(nil), value...)}
-	_ = json.Unmarshal(doc.Document, &doc)
-	doc.ID = id
-	return doc
 }
 
 // GetDepartment reads a department with its computed fields.

@@ -54,7 +54,7 @@ func GetRetention(tx *keyspace.Tx, site string) (Retention, error) {
 
 // document is the config object, with what was not set.
 func (r Retention) document() ConfigDocument {
-	return ConfigDocument{ID: r.ID, Rev: r.Rev, Document: []byte(toJSON(r))}
+	return ConfigDocument{ID: r.ID, Document: []byte(toJSON(r))}
 }
 
 // outdated gives the time up to which something is too old at now: whole hours,

@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -219,9 +218,8 @@ func TestRetentionIsShownAsItIsInForce(t *testing.T) {
 		if err != nil || !ok || allErr != nil || len(all) != 1 || string(one.Document) != want || string(all[0].Document) != want {
 			t.Fatalf("%s %v %v\nwant %s", one.Document, ok, err, want)
 		}
-		var doc struct{ Rev int64 }
-		if err := json.Unmarshal(one.Document, &doc); err != nil || doc.Rev != one.Rev {
-			t.Fatalf("revision %d: %s", one.Rev, one.Document)
+		if r, err := core.GetRetention(w.View(), "shop"); err != nil || r.Rev != one.Rev() {
+			t.Fatalf("revision %d (%v): %s", r.Rev, err, one.Document)
 		}
 	}
 	shows(`{"id":"default","rev":0,"visitors_days":30,"events_days":30}`)

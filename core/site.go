@@ -1,5 +1,7 @@
 package core
 
+import "encoding/json"
+
 // Site is one web site, or group of sites, with its own visitors, agents,
 // departments and rules.
 type Site struct {
@@ -58,10 +60,17 @@ const (
 
 // ConfigDocument is one config object.
 type ConfigDocument struct {
-	ID string `json:"id"`
-	// Rev is the site's ConfigRev as of the change that stored it: it never
-	// comes twice.
-	Rev int64 `json:"rev"`
+	ID string
 	// Document is the JSON object itself; it carries id and rev too.
-	Document []byte `json:"-"`
+	Document []byte
+}
+
+// Rev is the site's ConfigRev as of the change that stored the object: it never
+// comes twice. Each call decodes the document, which takes far longer than to read it.
+func (d ConfigDocument) Rev() int64 {
+	var stored struct {
+		Rev int64 `json:"rev"`
+	}
+	_ = json.Unmarshal(d.Document, &stored) // storeDocument has written it
+	return stored.Rev
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/parlorchat/parlor/rules"
 	"github.com/parlorchat/parlor/storage/command"
+	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
 const (
@@ -169,13 +170,14 @@ func (s *step) checkRev(site, kind, id string, o options) error {
 		return err
 	}
 	doc, ok, err := GetConfig(s.Tx, site, kind, id)
+	decodes(s.Tx, doc.Document)
 	switch {
 	case err != nil:
 		return err
 	case !ok && want != 0:
 		return fail(CodeConflict, "%s/%s does not exist any more; expected revision %d", kind, id, want)
-	case ok && want != doc.Rev:
-		return fail(CodeConflict, "%s/%s has revision %d, not %d; read it again", kind, id, doc.Rev, want)
+	case ok && want != doc.Rev():
+		return fail(CodeConflict, "%s/%s has revision %d, not %d; read it again", kind, id, doc.Rev(), want)
 	}
 	return nil
 }
@@ -254,12 +256,12 @@ func runSiteConfig(c *command.Call, args []string) (command.Reply, error) {
 		if err != nil || !ok {
 			return command.Null(), err
 		}
-		return command.Bulk(shown(args[2], doc)), nil
+		return command.Bulk(shown(c.Tx, args[2], doc)), nil
 	case 3:
 		docs, err := SiteConfig(c.Tx, args[1], args[2])
 		var elems []command.Reply
 		for _, doc := range docs {
-			elems = append(elems, command.BulkString(doc.ID), command.Bulk(shown(args[2], doc)))
+			elems = append(elems, command.BulkString(doc.ID), command.Bulk(shown(c.Tx, args[2], doc)))
 		}
 		return command.Map(elems...), err
 	}
@@ -268,10 +270,11 @@ func runSiteConfig(c *command.Call, args []string) (command.Reply, error) {
 
 // shown is a config object as clients of the store see it: without the secrets
 // that webhooks are signed with.
-func shown(kind string, doc ConfigDocument) []byte {
+func shown(tx *keyspace.Tx, kind string, doc ConfigDocument) []byte {
 	if kind != kindWebhooks {
 		return doc.Document
 	}
+	decodes(tx, doc.Document)
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(doc.Document, &fields); err != nil {
 		return nil

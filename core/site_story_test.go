@@ -17,7 +17,7 @@ import (
 func TestNewSiteHasItsCampaign(t *testing.T) {
 	w := newWorld(t)
 	doc, ok, err := core.GetConfig(w.View(), "shop", "campaigns", "default")
-	if err != nil || !ok || doc.Rev != 1 || doc.ID != "default" {
+	if err != nil || !ok || doc.Rev() != 1 || doc.ID != "default" {
 		t.Fatalf("%+v %v %v", doc, ok, err)
 	}
 	if err := rules.Validate("campaigns", doc.Document); err != nil {
@@ -58,7 +58,7 @@ func TestConfigObjectsHaveRevisions(t *testing.T) {
 	}
 	w.expect(core.EventConfigChanged)
 	doc, _, err := core.GetConfig(w.View(), "shop", "segments", "vip")
-	if err != nil || doc.Rev != 2 || !strings.Contains(string(doc.Document), `"id":"vip"`) || !strings.Contains(string(doc.Document), "VIP <1>") {
+	if err != nil || doc.Rev() != 2 || !strings.Contains(string(doc.Document), `"id":"vip"`) || !strings.Contains(string(doc.Document), "VIP <1>") {
 		t.Fatalf("%s %v", doc.Document, err)
 	}
 	set.Rev = ptr(int64(0))
@@ -80,7 +80,7 @@ func TestConfigObjectsHaveRevisions(t *testing.T) {
 		t.Fatal(rev, err)
 	}
 	all, err := core.SiteConfig(w.View(), "shop", "segments")
-	if err != nil || len(all) != 1 || all[0].Rev != 5 {
+	if err != nil || len(all) != 1 || all[0].Rev() != 5 {
 		t.Fatalf("%+v %v", all, err)
 	}
 	if r := w.ok(command.New("SITE.CONFIG", "shop", "segments")); len(r.Elems) != 2 {

@@ -39,6 +39,7 @@ func crowdedSite(t testing.TB, objects, elements int) *coretest.Store {
 		do("CHAT.CREATE", id, id, "DEPARTMENT", "sales")
 		do("OFFLINE.CREATE", "o0", id, string(form))
 		do("SITE.SET", "shop", "segments", id, fmt.Sprintf(`{"when":{"field":"var.plan","op":"isOneOf","value":%s}}`, list))
+		do("SITE.SET", "shop", "webhooks", id, `{"events":["*"],"url":"https://crm.example/`+strings.Repeat("a", 2*elements)+`","secret":"whsec_`+strings.Repeat("A", 32)+`"}`)
 	}
 	return s
 }
@@ -80,7 +81,7 @@ func TestAFilterCountsWhatItCosts(t *testing.T) {
 func TestReadsCountWhatTheyDecode(t *testing.T) {
 	const objects, elements = 10, 500
 	s := crowdedSite(t, objects, elements)
-	for _, line := range []string{"VISITOR.LIST shop COUNTRY none", "OFFLINE.LIST shop VISITOR o0 STATUS done", "SITE.CONFIG shop segments"} {
+	for _, line := range []string{"VISITOR.LIST shop COUNTRY none", "OFFLINE.LIST shop VISITOR o0 STATUS done", "SITE.CONFIG shop webhooks"} {
 		if work := workOf(t, s, command.New(strings.Fields(line)...)); work < objects*elements {
 			t.Errorf("%s decodes %d elements and counts as %d rows", line, objects*elements, work)
 		}
@@ -95,7 +96,7 @@ func BenchmarkWork(b *testing.B) {
 		for _, line := range []string{
 			"VISITOR.LIST shop COUNTRY none", "VISITOR.LIST shop PAGE none*", "VISITOR.LIST shop AGENT none", "VISITOR.GET o0",
 			"CHAT.LIST shop AGENT none", "CHAT.GET o999", "AGENT.LIST shop STATUS away", "DEPARTMENT.LIST shop",
-			"OFFLINE.LIST shop VISITOR o0 STATUS done", "EVENT.READ shop TYPE none", "SITE.CONFIG shop segments",
+			"OFFLINE.LIST shop VISITOR o0 STATUS done", "EVENT.READ shop TYPE none", "SITE.CONFIG shop segments", "SITE.CONFIG shop webhooks",
 		} {
 			b.Run(fmt.Sprintf("%d/%s", elements, line), func(b *testing.B) {
 				var work int64

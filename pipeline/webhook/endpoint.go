@@ -146,7 +146,7 @@ func (p *endpoint) storeDisabled(ctx context.Context) error {
 		doc, ok, err = core.GetConfig(tx, p.site, rules.KindWebhooks, p.id)
 		return err
 	})
-	if err != nil || !ok || doc.Rev != p.rev {
+	if err != nil || !ok || doc.Rev() != p.rev {
 		return err
 	}
 	fields := map[string]json.RawMessage{}

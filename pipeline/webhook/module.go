@@ -82,7 +82,7 @@ func (m *Module) Consumers(tx *keyspace.Tx, site core.Site) ([]pipeline.Consumer
 			m.log.Error("a webhook that cannot be used", "site", site.ID, "webhook", doc.ID, "error", err)
 			c.Paused = true
 		}
-		c.Name, c.Version = name+"."+doc.ID, fmt.Sprintf("%d/%s", doc.Rev, epoch)
+		c.Name, c.Version = name+"."+doc.ID, fmt.Sprintf("%d/%s", doc.Rev(), epoch)
 		out = append(out, c)
 	}
 	return out, nil
@@ -101,7 +101,7 @@ func (m *Module) consumer(site string, doc core.ConfigDocument) (c pipeline.Cons
 		return c, errors.New("it has no url")
 	}
 	end := &endpoint{
-		store: m.store, site: site, id: doc.ID, rev: doc.Rev,
+		store: m.store, site: site, id: doc.ID, rev: doc.Rev(),
 		url: conf.URL, client: m.public, log: m.log.With("site", site, "webhook", doc.ID), metrics: m.metrics,
 	}
 	if conf.AllowPrivate {
@@ -139,6 +139,6 @@ func stored(doc core.ConfigDocument) func(*core.Event) bool {
 		}
 		var data core.ConfigData
 		err := json.Unmarshal(e.Data, &data)
-		return err == nil && data.Kind == rules.KindWebhooks && data.ID == doc.ID && data.Rev == doc.Rev
+		return err == nil && data.Kind == rules.KindWebhooks && data.ID == doc.ID && data.Rev == doc.Rev()
 	}
 }

@@ -62,6 +62,7 @@ type item struct {
 	tx      *transaction   // of an EXEC
 
 	tracked   bool // what it reads is remembered
+	untried   bool // it is a read in a transaction that writes, and nobody knows what it will answer
 	begins    bool // it is the first command of a request
 	rehearsed bool // what it needs of the disk was asked for (cold.go)
 }
@@ -571,6 +572,7 @@ func (s *session) call(tx *keyspace.Tx, e *entry, args [][]byte) command.Reply {
 	if len(args) > fewArgs {
 		tx.Work(len(args)) // they may all be about one row
 	}
+	tx.Keep(len(args) * command.ReplyBytes) // and each may have its answer
 	c := &s.reads
 	*c = command.Call{Tx: tx, Now: tx.Now(), Rand: s.rng()}
 	reply, err := e.spec.Run(c, args)

@@ -86,7 +86,8 @@ type Options struct {
 	// after Open, in the background and on Linux. 0: it is not.
 	WarmBytes int64
 	// Memory is how many bytes the process may hold. With 16 times as many of free pages the
-	// file is compacted, however large it is, and garbage waits for that. 0: not known.
+	// file is compacted, however large it is, and garbage waits for that. It also says how many may have
+	// read 32 MB at a time. 0: not known.
 	Memory int64
 	// Disk tells the size of the file system that the table is on, and what is
 	// free. nil: it is not known.
@@ -319,7 +320,7 @@ func Open(dir string, opt Options) (*DB, error) {
 	db := &DB{popular: new(popular), dir: dir, opt: opt.withDefaults(), settled: make(chan struct{}), disorder: make(chan struct{}, 1)}
 	db.batch.db = db
 	db.stride.pageTime = firstPageTime
-	db.turns.open(db.opt.longReaders)
+	db.turns.open(db.opt.longReaders, db.opt.Memory)
 	db.ctx, db.cancel = context.WithCancel(context.Background())
 	if err := db.open(); err != nil {
 		if db.lock != nil {

@@ -77,11 +77,14 @@ type Loader interface {
 	Load(keys [][]byte)
 }
 
-// Worker is a Reader that minds how long it is used for.
+// Worker is a Reader that minds how long it is used for, and how much is made of what it gives.
 type Worker interface {
 	// Work is told that its user is about to do, without any row, as much as passing so many.
 	// It may keep him waiting, or end him as a read would.
 	Work(rows int)
+	// Holds is told that its user is about to have so many bytes in all, however few rows he has
+	// passed for them. It may do the same.
+	Holds(bytes int)
 }
 
 // Counter is a Reader that may know how many rows lie in a range without passing

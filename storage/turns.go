@@ -45,12 +45,22 @@ type seats struct {
 // came before, or says why it has given up.
 type AwaitSeat = func(seat chan<- struct{}) error
 
-// open lets so many read at a time.
-func (t *turns) open(readers int) {
+// seatMemory is how many bytes of the process's memory make a seat of the last kind. An answer may have
+// 256 MB and is copied on its way, while the one before is still being sent.
+const seatMemory = 2 << 30
+
+// open lets so many read at a time, in a process that may hold so many bytes; 0: any.
+func (t *turns) open(readers int, memory int64) {
+	few := readers + 3
+	fewest := few
+	if memory > 0 {
+		fewest = int(min(max(memory/seatMemory, 1), int64(few)))
+	}
 	t.taken = make(chan struct{}, readers)
 	t.seats = []seats{
 		{1 << 20, make(chan struct{}, readers+31)},
-		{4 << 20, make(chan struct{}, readers+3)},
+		{4 << 20, make(chan struct{}, few)},
+		{32 << 20, make(chan struct{}, fewest)},
 	}
 }
 
@@ -76,7 +86,7 @@ type turn struct {
 	of     *turns
 	rows   int       // that he has done, as far as freeRows
 	ends   time.Time // zero: it is not his turn
-	bytes  int       // of the rows that he has passed
+	bytes  int       // of the rows that he has passed, or that he has made of them
 	seated int       // he has one of each of so many of turns.seats
 
 	stays   time.Duration // how long he waits for a seat; 0: until the deadline
@@ -114,10 +124,12 @@ func (t *turn) work(rows int, now, deadline time.Time) bool {
 	return ok
 }
 
-// sit gets all seats that he has not, for who has no Snapshot.
+// sit gets the seat that he has waited for in vain, for who has no Snapshot, and the next: he may well need that too.
+// The last kind is so scarce that he takes it only when he does.
 func (t *turn) sit(await AwaitSeat) error {
 	defer func(began time.Time) { t.of.waited.Add(int64(time.Since(began))) }(time.Now())
-	for ; t.seated < len(t.of.seats); t.seated++ {
+	t.crowded, t.bytes = false, 0
+	for wanted := max(t.seated+1, len(t.of.seats)-1); t.seated < wanted; t.seated++ {
 		if err := await(t.of.seats[t.seated].taken); err != nil {
 			return err
 		}

@@ -131,7 +131,7 @@ func TestWhoWaitsForHisTurn(t *testing.T) {
 func TestOnlySomeReadersHavePassedMuchAtATime(t *testing.T) {
 	t.Parallel()
 	db := tableForTurns(t)
-	last := db.turns.seats[len(db.turns.seats)-1]
+	last := db.turns.seats[1] // that a reader of this table needs
 	read := func(within time.Duration, fn func(s *Snapshot)) error {
 		return db.Walk(func(r Reader, _ State) error {
 			s := r.(*Snapshot)
@@ -153,6 +153,9 @@ func TestOnlySomeReadersHavePassedMuchAtATime(t *testing.T) {
 	all := func(_, _ []byte) bool { return true }
 	if err := read(20*time.Millisecond, func(s *Snapshot) { s.Ascend(nil, nil, all) }); !errors.Is(err, ErrExpired) {
 		t.Errorf("without a seat a walk ends with %v", err)
+	}
+	if err := read(20*time.Millisecond, func(s *Snapshot) { s.Holds(last.bytes) }); !errors.Is(err, ErrExpired) {
+		t.Errorf("without a seat, who makes much of no rows ends with %v", err)
 	}
 	if err := read(time.Hour, func(s *Snapshot) { s.Ascend(nil, []byte("l"), all) }); err != nil {
 		t.Errorf("a walk that passes little ends with %v", err)
@@ -215,6 +218,44 @@ func TestAReaderInLineBeginsAgain(t *testing.T) {
 			if n := len(db.turns.seats[0].taken) + len(db.turns.seats[1].taken); n > 0 {
 				t.Errorf("%d seats stay taken", n)
 			}
+		}
+	}
+}
+
+// With 1 GB there is room for one answer of hundreds of megabytes. Who has stood in line for a lesser one leaves that seat free.
+func TestHugeAnswersAreMadeOneAtATime(t *testing.T) {
+	t.Parallel()
+	for memory, want := range map[int64]int{768 << 20: 1, 4 << 30: 2, 64 << 30: 4, 0: 4} {
+		var all turns
+		if all.open(1, memory); cap(all.seats[2].taken) != want {
+			t.Errorf("with %d MB there are %d seats, want %d", memory>>20, cap(all.seats[2].taken), want)
+		}
+	}
+	for holds, want := range map[int]struct{ begins, seats int }{8 << 20: {2, 0}, 100 << 20: {3, 1}} {
+		db := tempDB(t, Options{longReaders: 1, light: true, Memory: 1 << 30})
+		lesser, huge := db.turns.seats[1].taken, db.turns.seats[2].taken
+		for range cap(lesser) {
+			lesser <- struct{}{}
+		}
+		huge <- struct{}{}
+		begins, seats := 0, 0
+		err := db.WalkInLine(func(seat chan<- struct{}) error {
+			switch seat { // somebody ends, and he gets that seat
+			case lesser:
+			case huge:
+				seats++
+			default:
+				t.Error("he waits for a seat that he has")
+			}
+			return nil
+		}, func(r Reader, _ State) error {
+			begins++
+			r.(*Snapshot).turn.stays = time.Millisecond
+			r.(Worker).Holds(holds)
+			return nil
+		}, func() {})
+		if err != nil || begins != want.begins || seats != want.seats || len(huge) != 1-want.seats {
+			t.Errorf("for %d MB he has begun %d times and taken the last seat %d times, which %d have now (%v)", holds>>20, begins, seats, len(huge), err)
 		}
 	}
 }

@@ -328,7 +328,7 @@ func (db *DB) Walk(fn func(Reader, State) error) error {
 
 // WalkInLine is Walk for an fn that can begin again. Where so many read much that fn has waited
 // for them for a sixth of its lifetime, it is ended; await waits on, for as long as it likes, and
-// fn is called a second time, with a newer Snapshot. An error of await is returned.
+// fn is called again, with a newer Snapshot. An error of await is returned.
 //
 // If fn succeeds, then is called, without a Snapshot but in fn's place among those who read much. It
 // may wait until there is room for what was read.
@@ -336,7 +336,7 @@ func (db *DB) WalkInLine(await AwaitSeat, fn func(Reader, State) error, then fun
 	t := turn{of: &db.turns, stays: db.opt.ReaderLifetime / 6}
 	defer t.end()
 	err := db.walk(&t, fn)
-	if t.crowded {
+	for t.crowded { // twice at most: he keeps his seats
 		if err = t.sit(await); err == nil {
 			err = db.walk(&t, fn)
 		}
@@ -412,6 +412,14 @@ func (s *Snapshot) goesOn(rows int) bool {
 
 // Work implements Worker.
 func (s *Snapshot) Work(rows int) { s.goesOn(rows) }
+
+// Holds implements Worker.
+func (s *Snapshot) Holds(bytes int) {
+	if bytes > s.turn.bytes {
+		s.turn.bytes = bytes
+		s.goesOn(rowsUntimed)
+	}
+}
 
 func (s *Snapshot) patience() patience { return patience{turn: &s.turn, waits: &s.waits} }
 

@@ -138,6 +138,9 @@ func (l *List) reply(kind Kind, err error) (Reply, error) {
 	return Reply{Kind: kind, Elems: l.elems}, nil
 }
 
+// ReplyBytes is about the memory that a short Reply takes in another one.
+const ReplyBytes = 128
+
 // elementSize is what a reply counts for besides its bytes.
 const elementSize = 32
 

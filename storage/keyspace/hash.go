@@ -15,6 +15,7 @@ func (t *Tx) HGet(key, field []byte) (value []byte, ok bool, err error) {
 		return nil, false, err
 	}
 	value, ok = t.hget(o, field)
+	t.Keep(len(value))
 	return value, ok, nil
 }
 

@@ -6,8 +6,8 @@ import "github.com/parlorchat/parlor/storage"
 // panic, wherever he is, so that no command need know of it.
 type limited struct {
 	storage.Reader
-	hurried storage.Hurried // the same; nil: it never takes long
-	left    int             // rows
+	hurried    storage.Hurried // the same; nil: it never takes long
+	most, left int             // rows
 }
 
 type tooMuch struct{}
@@ -17,6 +17,13 @@ func (l *limited) look(value []byte) { l.Work(1 + len(value)/storage.RowBytes) }
 // Work implements storage.Worker.
 func (l *limited) Work(rows int) {
 	if l.left -= rows; l.left < 0 {
+		l.end()
+	}
+}
+
+// Holds implements storage.Worker.
+func (l *limited) Holds(bytes int) {
+	if bytes/storage.RowBytes > l.most {
 		l.end()
 	}
 }
@@ -104,13 +111,32 @@ func (t *Tx) Work(rows int) {
 	}
 }
 
+// keptStep is after how many further bytes the rows are told what a reader keeps.
+const keptStep = 64 << 10
+
+// Keep is for reads that may answer far more than they pass, as with the same value again and again: they call it
+// before they copy so many bytes. It counts for Within, and a long reader may wait until there is room for
+// him. For a writer it is nothing: see Hold.
+func (t *Tx) Keep(bytes int) {
+	if t.w != nil {
+		return
+	}
+	before := t.kept
+	if t.kept += bytes; t.kept/keptStep == before/keptStep {
+		return
+	}
+	if w, ok := t.rows.(storage.Worker); ok {
+		w.Holds(t.kept)
+	}
+}
+
 // Within calls fn, which reads from t, a reader. If it looks at more than so many
 // rows, of which a large value is several, or reading takes long for other reasons
 // (storage.Hurried), it is ended in the middle, and Within says that it is not done.
 func (t *Tx) Within(rows int, fn func()) (done bool) {
 	all := t.rows
 	hurried, _ := all.(storage.Hurried)
-	t.limit = limited{all, hurried, rows}
+	t.limit, t.kept = limited{all, hurried, rows, rows}, 0
 	t.rows = &t.limit
 	defer func() {
 		t.rows = all

@@ -58,6 +58,7 @@ func (t *Tx) whole(o *object) []byte {
 	if o.unread > 0 {
 		o.takeIn(t.getPart(o.row, 0, storage.MaxValue))
 	}
+	t.Keep(len(o.body))
 	return o.body
 }
 
@@ -74,6 +75,7 @@ func (t *Tx) part(o *object, at, n int64) []byte {
 		return o.body[at : at+n : at+n]
 	}
 	t.Work(int(n / storage.RowBytes)) // of which there may be few rows
+	t.Keep(int(n))
 	out := make([]byte, n)
 	if n == 0 {
 		return out

@@ -119,6 +119,7 @@ type Tx struct {
 	tally    Tally              // readers
 	counted  *object            // readers: that the tally has last
 	limit    limited            // readers: see Within
+	kept     int                // readers: bytes, see Keep
 	budget   budget             // writers: see Afford
 	expected expected           // see Expect
 	misled   bool               // see wantedObject

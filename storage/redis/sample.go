@@ -47,11 +47,15 @@ func sample(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	return items[:min(n, int64(len(items)))], nil
 }
 
+// drawnBytes is what an item takes besides its own bytes.
+const drawnBytes = 48
+
 func sampleAgain(c *command.Call, n, size int64, s sampler) ([]item, error) {
 	if n > maxAgain {
 		return nil, errTooRandom
 	}
 	c.Work(int(n)) // before the memory is taken
+	c.Keep(int(n) * drawnBytes)
 	items, bytes := make([]item, 0, n), 0
 	r := c.Drawing(s.key, size, n, random(c))
 	for range n {
@@ -63,6 +67,7 @@ func sampleAgain(c *command.Call, n, size int64, s sampler) ([]item, error) {
 		if bytes += len(a) + len(b); bytes > maxAgainBytes {
 			return nil, errTooRandom
 		}
+		c.Keep(len(a) + len(b))
 		items = append(items, item{a, b})
 	}
 	return items, nil

@@ -90,6 +90,7 @@ func rewriteSort(args [][]byte) [][]byte {
 // clients must not read do not exist here.
 func lookUp(c *command.Call, pattern, element []byte) (value []byte, ok bool) {
 	if string(pattern) == "#" {
+		c.Keep(len(element))
 		return element, true
 	}
 	key, field, ok := target(pattern, element)
@@ -327,6 +328,7 @@ func (s *sorting) answer(c *command.Call, elements [][]byte) (command.Reply, err
 	case len(elements)*len(s.get) > maxAgain:
 		return command.Reply{}, errLookedUp
 	}
+	c.Keep(len(elements) * len(s.get) * command.ReplyBytes)
 	out := make([]command.Reply, 0, len(elements)*len(s.get))
 	for _, e := range elements {
 		for _, pattern := range s.get {

@@ -126,7 +126,9 @@ func newStoreEntry(spec *command.Spec) *entry {
 		answers:  answerFormOf(spec.Name),
 		handles:  handles(spec.Name),
 	}
-	e.answered.Store(firstOfCommand)
+	if e.answered.Store(firstOfCommand); e.answers == answersNever {
+		e.answered.Store(firstOfRead)
+	}
 	if e.laborious = laborious(spec); e.laborious && spec.Is(command.Write) {
 		e.worked.Store(fullTurn)
 	}

@@ -12,6 +12,7 @@ import (
 var (
 	errNoKeys     = command.Errorf("ERR", "The command has no key arguments")
 	errNotCommand = command.Errorf("ERR", "Invalid command specified")
+	errDescribed  = command.Errorf("ERR", "the descriptions of these commands are too long for one reply; name each once, or none for all")
 	errKeysArity  = command.Errorf("ERR", "Invalid number of arguments specified for command")
 )
 
@@ -56,14 +57,30 @@ func commandInfo(s *session, args [][]byte) (command.Reply, error) {
 		}
 		return command.Array(out...), nil
 	}
-	for _, name := range args[2:] {
-		if e := s.server.catalog.named(name); e != nil {
-			out = append(out, e.info())
-		} else {
-			out = append(out, command.Null())
+	out, err := describeNamed(s, args[2:], func(e *entry) []command.Reply {
+		if e == nil {
+			return []command.Reply{command.Null()}
 		}
+		return []command.Reply{e.info()}
+	})
+	return command.Array(out...), err
+}
+
+// mostDescribed is how many bytes the descriptions of named commands may come to, far more than those of all, and
+// the replies of the server in a transaction. The same may be asked again and again, and such replies wait for no room.
+const mostDescribed = 2 << 20
+
+// describeNamed gives what describe says of each of some commands, or of nil for one that there is not.
+func describeNamed(s *session, names [][]byte, describe func(*entry) []command.Reply) (out []command.Reply, err error) {
+	size := 0
+	for _, name := range names {
+		one := command.Array(describe(s.server.catalog.named(name))...)
+		if size += one.Size(); size > mostDescribed {
+			return nil, errDescribed
+		}
+		out = append(out, one.Elems...)
 	}
-	return command.Array(out...), nil
+	return out, nil
 }
 
 // named finds a command, or a subcommand written "client|list".
@@ -151,12 +168,13 @@ func commandDocs(s *session, args [][]byte) (command.Reply, error) {
 		}
 		return command.Map(out...), nil
 	}
-	for _, name := range args[2:] {
-		if e := s.server.catalog.named(name); e != nil {
-			out = append(out, command.BulkString(e.lower), e.docs())
+	out, err := describeNamed(s, args[2:], func(e *entry) []command.Reply {
+		if e == nil {
+			return nil
 		}
-	}
-	return command.Map(out...), nil
+		return []command.Reply{command.BulkString(e.lower), e.docs()}
+	})
+	return command.Map(out...), err
 }
 
 func (e *entry) docs() command.Reply {

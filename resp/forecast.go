@@ -12,16 +12,20 @@ import (
 // that LPOP gives is nowhere else. So writes that answer with data are taken to answer as much as those before them,
 // of this connection or of this command, and pass the exit (exit.go) before they are sent to the log. A pipeline
 // of them goes in parts. Where nothing is known yet much is expected, and soon less (slow start, RFC 5681).
+// The same holds for the reads of a transaction that writes, unless they were tried before (ride.go): the list that
+// LRANGE gives beside a DEL is nowhere else either.
 
 const (
 	// firstOfCommand and firstOfSession are the bytes of a reply that are expected at first. The one is
 	// against a crowd that comes at once, the other against a pipeline beside many with short replies.
 	firstOfCommand = 4 << 20
 	firstOfSession = longReply / 16
+	// firstOfRead is firstOfCommand for such a read, which may answer all of a key.
+	firstOfRead = mostForecast
 	// slightReply is up to how many bytes a reply counts as none.
 	slightReply = 128
-	// mostForecast is how many bytes are claimed at most, for a transaction.
-	mostForecast = 16 << 20
+	// mostForecast is how many bytes are claimed at most for several commands, unless one of them is expected to answer more.
+	mostForecast = 64 << 20
 )
 
 // answerForm says which calls of a write answer with data.
@@ -47,10 +51,10 @@ func answerFormOf(name string) answerForm {
 	return answersNever
 }
 
-// answersData says whether the item is a write that answers with data.
+// answersData says whether the item is a write that answers with data, or a read that is taken for one.
 func (it *item) answersData() bool {
 	if it.entry == nil || it.entry.answers == answersNever {
-		return false
+		return it.untried
 	}
 	return it.entry.answers == answersAlways ||
 		slices.ContainsFunc(it.args[3:], func(arg []byte) bool { return bytes.EqualFold(arg, []byte("GET")) })
@@ -72,7 +76,8 @@ func eachAnswering(items []item, fn func(*item)) {
 func (r *run) forecast(items []item) (bytes int) {
 	bytes = expected(items)
 	eachAnswering(items, func(it *item) {
-		bytes = min(bytes+max(r.answered, int(it.entry.answered.Load())), mostForecast)
+		one := max(r.answered, int(it.entry.answered.Load()))
+		bytes = max(min(bytes+one, mostForecast), bytes, one)
 	})
 	return bytes
 }

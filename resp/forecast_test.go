@@ -72,16 +72,20 @@ func TestAWriteIsNotCarriedOutBeforeThereIsRoomForItsAnswer(t *testing.T) {
 	const limit = 24 << 20
 	pop := frame("LPOP", "jobs")
 	multi := frame("MULTI") + pop + frame("EXEC")
-	for name, commands := range map[string]string{"alone": pop, "in a transaction": multi, "in a watched one": frame("WATCH", "jobs") + multi} {
+	drain := frame("MULTI") + frame("LRANGE", "jobs", "0", "-1") + frame("DEL", "jobs") + frame("EXEC")
+	for name, commands := range map[string]string{
+		"alone": pop, "in a transaction": multi, "in a watched one": frame("WATCH", "jobs") + multi,
+		"a long read beside it": drain, "a read beside it that is watched": frame("WATCH", "jobs") + drain,
+	} {
 		t.Run(name, func(t *testing.T) {
 			srv := startServer(t, Config{ClientMemory: limit}, newFakeStore())
 			neverLook(srv)
 			admin, worker := dial(t, srv.Addr()), dial(t, srv.Addr())
 			crowd := srv.exit.try(0, limit/exitShare)
-			admin.want(":1", "RPUSH", "jobs", "job")
+			admin.want(":2", "RPUSH", "jobs", "job", strings.Repeat("x", 300<<10))
 			worker.write(commands)
 			awaitHeldBack(t, srv, 1)
-			admin.want(":1", "LLEN", "jobs")
+			admin.want(":2", "LLEN", "jobs")
 			srv.exit.leave(crowd)
 			for !strings.Contains(worker.read(), `"job"`) { // the replies to the commands before
 			}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -339,4 +340,27 @@ func TestNoMessageIsMadeForWhoWasDropped(t *testing.T) {
 	if made := (after.TotalAlloc - before.TotalAlloc) / long; made > patterns/10 {
 		t.Errorf("the message was made %d times", made)
 	}
+}
+
+// A few bytes ask for the description of a command, which has thousands. Who asks for the same again and again is told so.
+func TestWhatTheServerSaysOfItselfIsBounded(t *testing.T) {
+	t.Parallel()
+	srv := startServer(t, Config{}, newFakeStore())
+	c := dial(t, srv.Addr())
+	var all []string
+	srv.catalog.each(func(e *entry) { all = append(all, e.lower) })
+	for _, what := range []string{"DOCS", "INFO"} {
+		if got := c.do(append([]string{"COMMAND", what}, all...)...); got[0] == '-' {
+			t.Errorf("%s of all commands by name: %s", what, got)
+		}
+		c.want("-"+errDescribed.Error(), append([]string{"COMMAND", what}, slices.Repeat([]string{"client"}, 5000)...)...)
+	}
+
+	commands := frame("MULTI") + strings.Repeat(frame("COMMAND", "DOCS"), 20) + frame("ECHO", strings.Repeat("e", 10_000)) + frame("INCR", "n") + frame("EXEC")
+	c.write(commands)
+	got := c.lastReply(commands)
+	if refused := strings.Count(got, errDescribedInTx.Error()); refused < 10 || refused > 19 || !strings.Contains(got, strings.Repeat("e", 10_000)) {
+		t.Errorf("%d of 20 descriptions were refused in a transaction, whose answer ends with %s", refused, got[len(got)-200:])
+	}
+	c.want(`"1"`, "GET", "n")
 }

@@ -107,7 +107,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 	if it.expects = reply.Size(); it.expects <= lightReply {
 		it.expects = 0
 	}
-	d.large += it.expects
+	it.untried, d.large = false, d.large+it.expects
 	return d.large <= longReply
 }
 

@@ -261,8 +261,18 @@ func (s *session) endTx() (*transaction, error) {
 			tx.onlyReads = false
 		}
 	}
+	for i := range tx.queue {
+		it := &tx.queue[i]
+		it.untried = !tx.onlyReads && it.entry.local == nil && !it.writes()
+	}
 	return &tx, nil
 }
+
+// shortDescription is by how many bytes the reply to a command of the server may be longer than the command, and not
+// count towards mostDescribed: ECHO and CLIENT ID never do, INFO and CLIENT LIST do.
+const shortDescription = 256
+
+var errDescribedInTx = command.Errorf("ERR", "what the server says of itself is too long for one transaction; ask outside of MULTI")
 
 // conclude gives the answer to EXEC, when the Store has done its part: stored has an element for each command,
 // or says why none was carried out. It counts them, and carries out those of the connection and the server.
@@ -270,13 +280,19 @@ func (s *session) conclude(tx *transaction, stored command.Reply) command.Reply 
 	if stored.Kind != command.KindArray {
 		return stored
 	}
-	replies := stored.Elems[:0]
+	replies, described := stored.Elems[:0], 0
 	for i, reply := range stored.Elems {
 		it := &tx.queue[i]
 		if it.entry.local != nil {
 			began := time.Now()
 			reply = s.execLocal(it)
 			it.took = time.Since(began)
+			if more := reply.Size() - it.argBytes(); more > shortDescription {
+				if described > mostDescribed {
+					reply = command.Fail(errDescribedInTx)
+				}
+				described += more
+			}
 		}
 		s.note(it.entry, it.args, it.took, reply)
 		if reply.Kind != kindNoReply {

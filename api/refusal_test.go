@@ -220,7 +220,7 @@ func TestNoRedirectToAnotherHost(t *testing.T) {
 		location string
 	}{
 		"/livez/": {404, ""}, "/v1/me/": {404, ""},
-		"/console": {308, "/console/"}, "/demo": {308, "/demo/"},
+		"/console": {308, "/console/"}, "/demo": {308, "/demo/"}, "/": {302, "/console/"},
 	} {
 		req, err := http.NewRequest("GET", w.bases[0]+path, nil)
 		if err != nil {

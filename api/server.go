@@ -275,14 +275,19 @@ func (s *Server) badRequest(ctx *fasthttp.RequestCtx, err error) {
 func endsALine(err error) bool { return strings.Contains(err.Error(), `\r\n`) }
 
 // notFound answers where there is nothing. Who left out the slash after a
-// folder is sent there on the host that he has asked, whatever its name.
+// folder is sent there on the host that he has asked, whatever its name;
+// who opens the node's bare address, to the console.
 func (s *Server) notFound(ctx *fasthttp.RequestCtx) {
-	if path := string(ctx.Path()); slices.Contains(s.folders, path) {
+	switch path := string(ctx.Path()); {
+	case slices.Contains(s.folders, path):
 		ctx.Response.Header.Set(fasthttp.HeaderLocation, path+"/")
 		ctx.SetStatusCode(fasthttp.StatusPermanentRedirect)
-		return
+	case path == "/" && ctx.IsGet() && s.cfg.Files != nil:
+		ctx.Response.Header.Set(fasthttp.HeaderLocation, "/console/")
+		ctx.SetStatusCode(fasthttp.StatusFound)
+	default:
+		writeProblem(ctx, problem(codeNotFound, "there is nothing at this path; GET /v1/openapi.json lists what there is"))
 	}
-	writeProblem(ctx, problem(codeNotFound, "there is nothing at this path; GET /v1/openapi.json lists what there is"))
 }
 
 func (s *Server) methodNotAllowed(ctx *fasthttp.RequestCtx) {

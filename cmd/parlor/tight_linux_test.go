@@ -63,6 +63,12 @@ func tightLoads() []tightLoad {
 			c.flush(t, 1)
 		}
 	}
+	largestReply := func(t *testing.T, c *rawClient) {
+		for i := range 2500 {
+			c.send("HSET", "source", strconv.Itoa(i), mb[:100<<10])
+			c.flush(t, 1)
+		}
+	}
 	bodies := func(t *testing.T, c *rawClient) {
 		for i := range 400 {
 			c.send("SET", fmt.Sprintf("%03d", i), huge[:4<<20])
@@ -193,6 +199,23 @@ func tightLoads() []tightLoad {
 		{name: "transactions of 10 MB from a crowd", clients: 200, pipeline: 1000, command: transaction(998, func(client, i int) []string {
 			return []string{"SET", strconv.Itoa(client%10*1000 + i), mb[:10<<10]}
 		})},
+		{name: "reads of 250 MB over a gigabit", clients: 12, pipeline: 1, before: largestReply, inTable: true, command: always("HGETALL", "source"), line: gigabit},
+		{name: "reads of one value 600 times", clients: 100, pipeline: 1, command: always("SORT", "names", "BY", "nothing", "GET", "*"), before: func(t *testing.T, c *rawClient) {
+			c.send(append([]string{"RPUSH", "names"}, slices.Repeat([]string{"source"}, 600)...)...)
+			c.flush(t, 1)
+			value(100<<10)(t, c)
+		}},
+		{name: "reads of 240 MB of zeros", clients: 12, pipeline: 1, command: always(append([]string{"MGET"}, slices.Repeat([]string{"source"}, 16)...)...), before: func(t *testing.T, c *rawClient) {
+			c.send("SETBIT", "source", strconv.Itoa(8*len(huge)), "1")
+			c.flush(t, 1)
+		}},
+		{name: "reads of one place 600 000 times in a transaction", clients: 20, pipeline: 10_002, before: func(t *testing.T, c *rawClient) {
+			c.send("GEOADD", "source", "13.4", "52.5", "here")
+			c.flush(t, 1)
+		}, command: transaction(10_000, always(append([]string{"GEOPOS", "source"}, slices.Repeat([]string{"here"}, 60)...)...))},
+		{name: "reads of 210 MB beside a write", clients: 12, pipeline: 4, before: value(15 << 20), command: transaction(2, func(_, i int) []string {
+			return [][]string{{"INCR", "views"}, append([]string{"MGET"}, slices.Repeat([]string{"source"}, 14)...)}[i%2]
+		})},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},
@@ -230,6 +253,9 @@ func tightLoads() []tightLoad {
 		{name: "the chat's searches among 200 rules", clients: 1, pipeline: 2000, before: shopWith(200, route), command: func(_, i int) []string {
 			return [][]string{{"AGENT.CREATE", "bob", "shop"}, {"AGENT.REMOVE", "bob"}}[i%2]
 		}},
+		{name: "the chat's rules of 100 MB", clients: 30, pipeline: 1, command: always("SITE.CONFIG", "shop", "routes"), before: shopWith(1000, func(i int) []string {
+			return []string{"SITE.SET", "shop", "routes", fmt.Sprint("r", i), routeWith(100, "is", strings.Repeat("x", 1000))}
+		})},
 		{name: "the chat's transcripts of 16 MB", clients: 300, pipeline: 1, command: always("CHAT.MESSAGES", "c", "LIMIT", "1000"), before: shopWith(1000, message)},
 		{name: "the chat's visitors of 64 MB", clients: 300, pipeline: 1, command: always("VISITOR.LIST", "shop", "COUNT", "1000"), before: shopWith(1000, func(i int) []string {
 			return []string{"VISITOR.CREATE", fmt.Sprint("v", i), "shop", "explain", `{"a":"` + mb[:65_000] + `"}`}

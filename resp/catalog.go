@@ -31,6 +31,8 @@ type entry struct {
 	along bool
 	// noMulti commands are refused inside MULTI.
 	noMulti bool
+	// seats are for the calls of a command that lists all of something (listing.go). Nil: it is none.
+	seats chan struct{}
 	// refusal is why the command never runs.
 	refusal error
 	// secret commands carry passwords: what may be one is shown nowhere.
@@ -70,6 +72,7 @@ type local struct {
 	immediate bool
 	refusal   error
 	secret    bool
+	lists     bool // it has seats
 	// see entry
 	subscribing, along, noMulti bool
 	brief                       func(s *session, args [][]byte) bool
@@ -147,6 +150,9 @@ func newLocalEntry(l *local, container *entry) *entry {
 		noMulti:     l.noMulti,
 		brief:       l.brief,
 		along:       l.along,
+	}
+	if l.lists {
+		e.seats = make(chan struct{}, listingSeats)
 	}
 	if container != nil {
 		e.lower = container.lower + "|" + e.lower

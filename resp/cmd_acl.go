@@ -28,7 +28,7 @@ func aclCommands() []local {
 		{spec: sub("GENPASS", -2, 0, "Makes a password.", command.Arg{Name: "bits", Type: "integer", Optional: true}), run: aclGenPass},
 		{spec: sub("USERS", 2, command.Admin, "Lists the names of the users."),
 			run: func(s *session, _ [][]byte) (command.Reply, error) { return bulkList(s.server.userNames()), nil }},
-		{spec: sub("LIST", 2, command.Admin, "Lists the users with their rules."), run: aclList},
+		{spec: sub("LIST", 2, command.Admin, "Lists the users with their rules."), run: aclList, lists: true},
 		{spec: sub("GETUSER", 3, command.Admin, "Describes a user.", user), run: aclGetUser},
 		{spec: sub("SETUSER", -3, command.Admin, "Makes a user, or changes one by rules.", user,
 			command.Arg{Name: "rule", Type: "string", Optional: true, Multiple: true}), run: aclSetUser, secret: true, noMulti: true},

@@ -38,7 +38,7 @@ func clientCommands() []local {
 			}},
 		{spec: admin(sub("LIST", -2, "2.4.0", "Lists the connections of this node.",
 			command.Arg{Name: "client-type", Type: "string", Token: "TYPE", Optional: true},
-			command.Arg{Name: "client-id", Type: "integer", Token: "ID", Optional: true, Multiple: true})), run: clientList},
+			command.Arg{Name: "client-id", Type: "integer", Token: "ID", Optional: true, Multiple: true})), run: clientList, lists: true},
 		{spec: admin(sub("KILL", -3, "2.4.0", "Ends connections of this node.",
 			command.Arg{Name: "filter", Type: "string", Multiple: true})), run: clientKill},
 		{spec: sub("REPLY", 3, "3.2.0", "Turns replies on or off.",

@@ -76,7 +76,8 @@ func listenType(kind audience) string {
 func pubsubSubcommands(spec func(string, int, string, string, ...command.Arg) command.Spec) []local {
 	channels := func(name, since string, kind audience) local {
 		return local{
-			spec: spec(name, -2, since, "Lists the channels that somebody listens to on this node.", command.Arg{Name: "pattern", Type: "pattern", Optional: true}),
+			spec:  spec(name, -2, since, "Lists the channels that somebody listens to on this node.", command.Arg{Name: "pattern", Type: "pattern", Optional: true}),
+			lists: true,
 			run: func(s *session, args [][]byte) (command.Reply, error) {
 				if len(args) > 3 {
 					return command.Reply{}, errSubArity("PUBSUB", args[1])

@@ -51,6 +51,10 @@ func (s *session) dispatch(args [][]byte) {
 		s.run.keep(s.runLocal(e, args))
 	case e.spec.Name == "EXEC" && s.transactionRides():
 		s.rideTransaction(e, args)
+	case e.seats != nil:
+		s.run.flush()
+		s.emitAlone(s.list(e, args))
+		s.depart()
 	case e.local != nil:
 		s.run.flush()
 		s.emitAlone(s.runLocal(e, args))

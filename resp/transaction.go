@@ -338,8 +338,13 @@ func (s *session) track(queue []item) {
 	}
 }
 
-func (s *session) execLocal(it *item) command.Reply {
-	reply, err := it.entry.local(s, it.args)
+func (s *session) execLocal(it *item) (reply command.Reply) {
+	var err error
+	if it.entry.seats != nil {
+		reply, err = s.listAtOnce(it.entry, it.args)
+	} else {
+		reply, err = it.entry.local(s, it.args)
+	}
 	s.told.flush()
 	if err != nil {
 		return command.Fail(err)

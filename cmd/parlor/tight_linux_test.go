@@ -216,6 +216,14 @@ func tightLoads() []tightLoad {
 		{name: "reads of 210 MB beside a write", clients: 12, pipeline: 4, before: value(15 << 20), command: transaction(2, func(_, i int) []string {
 			return [][]string{{"INCR", "views"}, append([]string{"MGET"}, slices.Repeat([]string{"source"}, 14)...)}[i%2]
 		})},
+		{name: "lists of 20 MB of channels", clients: 200, pipeline: 1, command: always("PUBSUB", "CHANNELS"), before: func(t *testing.T, at *rawClient) {
+			c := dialRaw(t, at.conn.RemoteAddr().String())
+			t.Cleanup(c.close)
+			for i := range 20_000 {
+				c.send("SUBSCRIBE", fmt.Sprint(i, mb[:1000]))
+				c.flush(t, 1)
+			}
+		}},
 		{name: "reads of 500 000 fields", clients: 200, pipeline: 1, before: elements("HSET", 500), command: always("HGETALL", "source")},
 		{name: "reads of 5 MB over a gigabit", clients: 200, pipeline: 4, line: gigabit, before: value(5 << 20), command: always("GET", "source")},
 		{name: "reads of 100 KB over a gigabit", clients: 200, pipeline: 200, line: gigabit, before: value(100 << 10), command: always("GET", "source")},

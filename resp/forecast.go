@@ -60,6 +60,14 @@ func (it *item) answersData() bool {
 		slices.ContainsFunc(it.args[3:], func(arg []byte) bool { return bytes.EqualFold(arg, []byte("GET")) })
 }
 
+// forecastReads is for a transaction that writes, and goes to the log although its reads were not found short.
+func (t *transaction) forecastReads() {
+	for i := range t.queue {
+		it := &t.queue[i]
+		it.untried = it.entry.local == nil && !it.writes()
+	}
+}
+
 // eachAnswering calls fn with the writes that answer with data, those in transactions too.
 func eachAnswering(items []item, fn func(*item)) {
 	for i := range items {

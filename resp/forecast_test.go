@@ -67,6 +67,22 @@ func TestAPipelineOfWritesGoesInPartsByWhatTheyAnswer(t *testing.T) {
 	}
 }
 
+// Reads that were tried need no forecast, which would have each transaction go by itself.
+func TestTransactionsWithShortReadsGoTogether(t *testing.T) {
+	t.Parallel()
+	store := newFakeStore()
+	c := dial(t, startServer(t, Config{}, store).Addr())
+	short := frame("MULTI") + frame("INCR", "n") + frame("GET", "n") + frame("EXEC")
+	commands := strings.Repeat(short, 20) // more than the event loop serves
+	c.write(commands)
+	c.wantLast(`"20"`, commands)
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	if n := len(store.proposals); n > 5 {
+		t.Errorf("20 transactions went to the store in %d calls", n)
+	}
+}
+
 func TestAWriteIsNotCarriedOutBeforeThereIsRoomForItsAnswer(t *testing.T) {
 	t.Parallel()
 	const limit = 24 << 20

@@ -107,7 +107,7 @@ func (d *ride) takes(tx *keyspace.Tx, it *item) bool {
 	if it.expects = reply.Size(); it.expects <= lightReply {
 		it.expects = 0
 	}
-	it.untried, d.large = false, d.large+it.expects
+	d.large += it.expects
 	return d.large <= longReply
 }
 
@@ -228,7 +228,10 @@ func (r *run) nextPart(items []item) (n int, write bool) {
 	case needsStore(items[:first]):
 		return first, false
 	}
-	return first + 1, true // a transaction with long reads
+	if tx := items[first].tx; tx != nil { // with long reads
+		tx.forecastReads()
+	}
+	return first + 1, true
 }
 
 func isWrite(it item) bool { return it.entry != nil && it.writes() }

@@ -261,10 +261,6 @@ func (s *session) endTx() (*transaction, error) {
 			tx.onlyReads = false
 		}
 	}
-	for i := range tx.queue {
-		it := &tx.queue[i]
-		it.untried = !tx.onlyReads && it.entry.local == nil && !it.writes()
-	}
 	return &tx, nil
 }
 
@@ -395,6 +391,7 @@ func (s *session) execWrites(tx *transaction) command.Reply {
 	if tx.compose(); len(tx.sent) == 0 {
 		return tx.replies()
 	}
+	tx.forecastReads()
 	began, exec, res := time.Now(), []item{{tx: tx}}, command.Result{}
 	refusal := s.run.inTurn(exec, tx.queue, func() {
 		remembered := s.rememberInLog(tx.queue)

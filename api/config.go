@@ -276,7 +276,7 @@ func (s *Server) simulate(_ context.Context, c *call, in *simulateInput) (*reply
 		}
 		err = in.Body.Facts.over(&facts)
 		if err == nil && facts.Departments == nil { // the caller may say how they are to be
-			facts.Departments, err = departmentFacts(tx, c.agent.Site)
+			facts.Departments, err = core.DepartmentStates(tx, c.agent.Site)
 		}
 		return err
 	})

@@ -32,21 +32,11 @@ func readScene(tx *keyspace.Tx, site, visitor string) (sc scene, found bool, err
 			return sc, false, err
 		}
 	}
-	if sc.departments, err = departmentFacts(tx, site); err != nil {
+	if sc.departments, err = core.DepartmentStates(tx, site); err != nil {
 		return sc, false, err
 	}
 	sc.version, err = readConfigVersion(tx, sc.site)
 	return sc, true, err
-}
-
-// departmentFacts gives what the rules may know of a site's departments.
-func departmentFacts(tx *keyspace.Tx, site string) (map[string]rules.Department, error) {
-	states, err := core.DepartmentStates(tx, site)
-	facts := make(map[string]rules.Department, len(states))
-	for id, d := range states {
-		facts[id] = rules.Department{Online: d.Online, Queue: int(d.Queue)}
-	}
-	return facts, err
 }
 
 // factsOf gives what the rules may know. The counters of a visitor that the

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sort"
 
+	"github.com/parlorchat/parlor/rules"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -79,27 +80,23 @@ func ListDepartments(tx *keyspace.Tx, site string) ([]Department, error) {
 	return out, nil
 }
 
-// DepartmentState is what rules may ask of a department.
-type DepartmentState struct {
-	Online bool  // somebody of it is online and connected
-	Queue  int64 // chats that wait
-}
-
-// DepartmentStates gives those of a site's departments, by id. Unlike ListDepartments it need not read all who are here.
-func DepartmentStates(tx *keyspace.Tx, site string) (map[string]DepartmentState, error) {
+// DepartmentStates gives what rules may ask of a site's departments, by id. Unlike ListDepartments it need not read all who are here.
+func DepartmentStates(tx *keyspace.Tx, site string) (map[string]rules.Department, error) {
 	ids, err := members(tx, keySiteDepartments(site))
 	if err != nil {
 		return nil, err
 	}
-	states := make(map[string]DepartmentState, len(ids))
+	states := make(map[string]rules.Department, len(ids))
 	for _, id := range ids {
-		var d DepartmentState
+		var d rules.Department
 		if err := eachHere(tx, id, func(candidate) bool { d.Online = true; return false }); err != nil {
 			return nil, err
 		}
-		if d.Queue, err = tx.ZLen([]byte(keyQueue(id))); err != nil {
+		waiting, err := tx.ZLen([]byte(keyQueue(id)))
+		if err != nil {
 			return nil, err
 		}
+		d.Queue = int(waiting)
 		states[id] = d
 	}
 	return states, nil

@@ -1,10 +1,6 @@
 package core
 
-import (
-	"strconv"
-
-	"github.com/parlorchat/parlor/storage/keyspace"
-)
+import "github.com/parlorchat/parlor/storage/keyspace"
 
 // Who of a department is here: online and connected. Each page view asks that, and a department may have a thousand
 // agents. So they are passed until the answer is known, and of each only what decides is decoded.
@@ -73,9 +69,9 @@ func loadCandidate(tx *keyspace.Tx, id string) (c candidate, here bool, err erro
 		case "connected":
 			connected = string(value) == "1"
 		case "max_chats":
-			c.maxChats, _ = strconv.ParseInt(string(value), 10, 64)
+			c.maxChats = unNum(string(value))
 		case "last_assigned":
-			c.lastAssigned, _ = strconv.ParseInt(string(value), 10, 64)
+			c.lastAssigned = unNum(string(value))
 		}
 		return true
 	})

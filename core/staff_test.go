@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/parlorchat/parlor/core"
+	"github.com/parlorchat/parlor/rules"
 	"github.com/parlorchat/parlor/storage/keyspace"
 )
 
@@ -41,7 +42,7 @@ func (w *world) asksIn(department, visitor string) {
 		w.Fatalf("%d of %d are here, and the department is %+v (%v)", len(here), members, d, err)
 	}
 	states, err := core.DepartmentStates(w.View(), "shop")
-	if want := (core.DepartmentState{Online: len(here) > 0, Queue: d.QueueLength}); err != nil || states[department] != want {
+	if want := (rules.Department{Online: len(here) > 0, Queue: int(d.QueueLength)}); err != nil || states[department] != want {
 		w.Fatalf("%s is %+v (%v), want %+v", department, states[department], err, want)
 	}
 	if reachable, err := core.Reachable(w.View(), "shop", &core.Route{Department: department}); err != nil || reachable != (len(takers) > 0) {
